@@ -1,6 +1,5 @@
 import type { NodeId } from "../base/brand.ts";
-import type { Task } from "../base/task.ts";
-import { type Micros, second } from "../base/units.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { MemberNetwork } from "../io/member-network.ts";
@@ -15,10 +14,18 @@ import { ClientRegistry } from "./consume/clients.ts";
 import { Groups } from "./consume/consumer-groups.ts";
 import { type ConsumerSettings, defaultConsumerSettings } from "./consume/consumer-settings.ts";
 import { ConsumerGroups } from "./consume/consumers.ts";
+import { DeadLetters } from "./consume/dead-letters.ts";
 import { checkFilter } from "./consume/filter.ts";
-import { Pops, receiptOf } from "./consume/pops.ts";
+import {
+  type GroupCounts,
+  groupCountsOf,
+  type StoppedGroup,
+  stoppedGroupsOf,
+} from "./consume/group-counts.ts";
+import { Pops } from "./consume/pops.ts";
 import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
+import { RetryExchange } from "./consume/retry-exchange.ts";
 import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
 import { Forwarder } from "./forward/forwarder.ts";
@@ -38,15 +45,13 @@ import { sendReply } from "./produce/replies.ts";
 import { Sends } from "./produce/sends.ts";
 import { AddresseeCheck, groupIdFields } from "./protocol/addressee.ts";
 import { defaultTopic, requests, responseCodes } from "./protocol/codes.ts";
-import { decodeMessage, type Host } from "./protocol/message.ts";
+import type { Host } from "./protocol/message.ts";
 import type { Fields, RemotingCommand } from "./protocol/remoting.ts";
 import { RemotingConnection, type Reply, refuse } from "./protocol/remoting-server.ts";
 import { brokerRules, receiptFields } from "./protocol/request-rules.ts";
 import { type BrokerGroup, BrokerLog, type LegacyLog } from "./raft-log.ts";
 import type { BrokerState } from "./state/broker-state.ts";
 import { deleteTopicEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
-import { retains } from "./state/queues.ts";
-import { respondAfter } from "./steps.ts";
 import { TransactionChecks } from "./transactions/transaction-checks.ts";
 import { Transactions } from "./transactions/transactions.ts";
 
@@ -112,6 +117,7 @@ export class Broker {
   private readonly sends: Sends;
   private readonly pulls: Pulls;
   private readonly pops: Pops;
+  private readonly deadLetters: DeadLetters;
   private readonly consumers: ConsumerGroups;
   private readonly locks: QueueLocks;
   private readonly leaderWork: LeaderWork;
@@ -156,8 +162,10 @@ export class Broker {
       releaseBytesMax: options.releaseBytesMax ?? releaseBytesMax,
     };
     this.sends = new Sends(this.context);
-    this.pulls = new Pulls(this.context);
-    this.pops = new Pops(this.context, this.sends);
+    const retries = new RetryExchange(this.context, this.sends);
+    this.pulls = new Pulls(this.context, retries);
+    this.pops = new Pops(this.context, this.sends, retries);
+    this.deadLetters = new DeadLetters(this.context, this.sends);
     this.locks = new QueueLocks(clock, options.events);
     this.rebuilder = new IndexRebuilder(this.context);
     this.leaderWork = new LeaderWork(this.context, this.rebuilder);
@@ -266,6 +274,19 @@ export class Broker {
   /** Whether this leader keeps expired entries, because it cannot carry their messages forward. */
   get isRetentionHeld(): boolean {
     return this.isServing && this.leaderWork.carrier.isHolding;
+  }
+
+  /** @param topic if omitted, all topics. Only the leader's counts are current. */
+  groupCounts(topic?: string): GroupCounts {
+    const { state, clock, consumerSettings } = this.context;
+    const nowMs = Math.floor(clock.wall() / millisecond);
+    return groupCountsOf(state, { nowMs, unacknowledgedMax: consumerSettings.unacknowledgedMax, topic });
+  }
+
+  /** Empty unless this broker is the leader, whose limit applies. */
+  get stoppedGroups(): readonly StoppedGroup[] {
+    const { state, consumerSettings } = this.context;
+    return this.isServing ? stoppedGroupsOf(state, consumerSettings.unacknowledgedMax) : [];
   }
 
   /** As `LeaderWork.nextDue`. */
@@ -396,7 +417,11 @@ export class Broker {
       case requests.sendMessageBack:
         if (fields["extraInfo"] === undefined) return this.sends.sendBack(request, reply);
         receiptFields(fields, "header");
-        return respondAfter(reply, this.sendToDeadLetter(fields, reply));
+        return this.deadLetters.add(fields, reply);
+      case requests.replayDeadLetter:
+        return this.deadLetters.replay(fields, reply);
+      case requests.getGroupCounts:
+        return reply({ body: toJson(this.groupCounts(fields["topic"])) });
       case requests.endTransaction:
         return this.transactions.end(fields, reply);
       case requests.pollTransactionChecks:
@@ -429,26 +454,6 @@ export class Broker {
       default:
         return this.adminRequests.handle(request, reply);
     }
-  }
-
-  /** A pop consumer sends a message to the dead-letter queue, identified by its receipt. */
-  private *sendToDeadLetter(fields: Fields, reply: Reply): Task<undefined> {
-    const receipt = receiptOf(fields, this.context.state);
-    const copy = this.context.state.deliveries.find(receipt)?.copy;
-    const queue = this.context.state.queue(receipt.topic, receipt.queue);
-    const [{ commitLogOffset = copy?.id ?? -1 } = {}] = retains(queue, receipt.offset)
-      ? yield* this.index.entries(queue, receipt.offset, 1)
-      : [];
-    this.context.log.readFor(reply, [copy?.at ?? commitLogOffset], 1, ([message]) => {
-      if (message === undefined)
-        return reply(refuse(responseCodes.staleReceipt, "the message no longer exists"));
-      const refusal = this.sends.sendToDeadLetter(
-        { ...decodeMessage(message), commitLogOffset },
-        receipt,
-        reply,
-      );
-      if (refusal !== undefined) reply(refusal);
-    });
   }
 
   private deleteTopic(topic: string, reply: Reply): void {

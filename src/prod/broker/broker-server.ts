@@ -129,6 +129,7 @@ export class BrokerServer {
           diskShortage: this.service.broker.disk.shortage,
           indexGaps: this.service.broker.rebuilder.gaps.length,
           permission: settings.operation.permission,
+          stoppedGroups: this.service.broker.stoppedGroups,
         },
       }),
       directory: path.join(settings.directory, directory),

@@ -1,7 +1,10 @@
-import type { ConsumerSettings } from "../../core/broker/consume/consumer-settings.ts";
+import {
+  type ConsumerSettings,
+  defaultConsumerSettings,
+} from "../../core/broker/consume/consumer-settings.ts";
 import { defaultDelayLevelsMs, delayMsMax } from "../../core/broker/produce/delay.ts";
 import type { ReaderOf } from "../config/reader.ts";
-import { type Rule, textThat, trueOrFalse } from "../config/rules.ts";
+import { type Rule, textThat, trueOrFalse, wholeNumber } from "../config/rules.ts";
 
 const hourMs = 3_600_000;
 const unitMs: { readonly [unit: string]: number } = { s: 1_000, m: 60_000, h: hourMs, d: 24 * hourMs };
@@ -9,8 +12,10 @@ const unitMs: { readonly [unit: string]: number } = { s: 1_000, m: 60_000, h: ho
 export const consumerRules: {
   readonly messageDelayLevel: Rule<string>;
   readonly autoCreateSubscriptionGroup: Rule<boolean>;
+  readonly maxUnacknowledgedMessages: Rule<number>;
 } = {
   autoCreateSubscriptionGroup: trueOrFalse(true),
+  maxUnacknowledgedMessages: wholeNumber(1, 10_000_000, defaultConsumerSettings.unacknowledgedMax),
   messageDelayLevel: textThat(
     /^\d{1,6}[smhd]( +\d{1,6}[smhd]){0,255}$/,
     "up to 256 times with the unit s, m, h or d, such as 1s 5s 1m 2h",
@@ -21,6 +26,7 @@ export function consumerSettingsOf(
   config: ReaderOf<{
     messageDelayLevel: string;
     autoCreateSubscriptionGroup: boolean;
+    maxUnacknowledgedMessages: number;
     fileReservedTime: number;
   }>,
 ): ConsumerSettings {
@@ -36,5 +42,9 @@ export function consumerSettingsOf(
       "messageDelayLevel",
       "A message can be delayed for 3 days, or for fileReservedTime if that is shorter. Shorten the levels.",
     );
-  return { delayLevelsMs, createsGroups: config.get("autoCreateSubscriptionGroup") };
+  return {
+    delayLevelsMs,
+    createsGroups: config.get("autoCreateSubscriptionGroup"),
+    unacknowledgedMax: config.get("maxUnacknowledgedMessages"),
+  };
 }

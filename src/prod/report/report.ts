@@ -178,6 +178,10 @@ export interface BrokerReport {
   readonly indexGaps?: number | undefined;
   /** `brokerPermission`. */
   readonly permission?: number | undefined;
+  /** On the leader: the consumer groups that get no new messages of a topic, because `limit` are unacknowledged. */
+  readonly stoppedGroups?:
+    | readonly { readonly group: string; readonly topic: string; readonly limit: number }[]
+    | undefined;
 }
 
 /** The gRPC method of log nodes, peer ports and both kinds of proxy. Its request is empty. */
@@ -255,6 +259,7 @@ const reportShape = record<ServerReport>({
       diskShortage: optional(name),
       indexGaps: optional(number),
       permission: optional(number),
+      stoppedGroups: optional(list(record({ group: name, topic: name, limit: number }), listedMax)),
     }),
   ),
   quorums: optional(record({ ensembleSize: number, writeQuorumSize: number, ackQuorumSize: number })),

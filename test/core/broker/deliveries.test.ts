@@ -1,6 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { Deliveries, type Delivery, skipped, windowOf } from "#core/broker/state/deliveries";
+import { Deliveries } from "#core/broker/state/deliveries";
+import type { Delivery } from "#core/broker/state/open-deliveries";
+import { skipped, windowOf } from "#core/broker/state/takes";
 import "../../support/seeds.ts";
 
 const place = { group: "g", topic: "t" };
@@ -48,6 +50,7 @@ describe("deliveries of messages", () => {
               const saved = JSON.parse(JSON.stringify(deliveries.save()));
               deliveries = new Deliveries();
               deliveries.load(saved);
+              deliveries.restored(false);
             } else if (one !== undefined) {
               const name = nameOf(one);
               const counts = !acknowledged.has(name) && held.get(name)?.attempt === one.attempt;

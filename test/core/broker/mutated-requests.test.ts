@@ -81,7 +81,9 @@ const brokerSamples: readonly Sample[] = [
     { fields: { ...receipt, maxMsgNums: "2", pollTime: "10", exp: "a", expType: "TAG" } },
   ],
   [requests.withdrawPop, { fields: { ...receipt, popId: "1" } }],
-  [requests.changeInvisibleTime, { fields: receipt }],
+  [requests.changeInvisibleTime, { fields: { ...receipt, retry: "true" } }],
+  [requests.replayDeadLetter, { fields: receipt }],
+  [requests.getGroupCounts, { fields: receipt }],
   [requests.ackMessage, { fields: receipt }],
   [requests.sendMessageBack, { fields: { ...receipt, extraInfo: "0:1:1" } }],
   [

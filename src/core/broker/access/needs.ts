@@ -98,6 +98,11 @@ const accessByCode: ReadonlyMap<number, Access> = new Map([
   [requests.ackMessage, consumer],
   [requests.changeInvisibleTime, consumer],
   [requests.withdrawPop, consumer],
+  [requests.replayDeadLetter, consumer],
+  [
+    requests.getGroupCounts,
+    (request) => (request.fields["topic"] === undefined ? adminOnly : subscriber)(request),
+  ],
   [
     requests.sendMessageBack,
     (request) => (request.fields["extraInfo"] === undefined ? member : consumer)(request),

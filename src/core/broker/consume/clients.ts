@@ -257,3 +257,6 @@ export class ClientRegistry {
     this.expiryTimer = this.clock.at(deadline, () => this.expire());
   }
 }
+
+export const isBroadcasting = (client: Client | undefined, group: string): boolean =>
+  /^broadcasting$/i.test(String(client?.consumerGroups.get(group)?.messageModel));

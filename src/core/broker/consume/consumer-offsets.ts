@@ -5,8 +5,9 @@ import { isGroupName, responseCodes } from "../protocol/codes.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import type { BrokerState } from "../state/broker-state.ts";
-import { type ConsumerOffset, offsetsEntry } from "../state/entries.ts";
+import { type ConsumerOffset, type OffsetCommit, offsetsEntry } from "../state/entries.ts";
 import type { Queue } from "../state/queues.ts";
+import { resumeOffsetOf } from "./consumer-progress.ts";
 import { offsetIn } from "./pulls.ts";
 
 /** Offset commits that arrive within this time share one log entry. */
@@ -46,7 +47,7 @@ function youngStartOf({ capacity, clientOffsets }: BrokerState, queue: Queue): n
 /** Commits and returns the offsets of pull consumers. */
 export class ConsumerOffsets {
   private readonly context: BrokerContext;
-  private pendingCommits: { readonly position: ConsumerOffset; readonly reply: Respond }[] = [];
+  private pendingCommits: { readonly position: OffsetCommit; readonly reply: Respond }[] = [];
   private commitTimer: Timer | undefined;
 
   constructor(context: BrokerContext) {
@@ -63,28 +64,30 @@ export class ConsumerOffsets {
     log.confirm(reply, () => {
       const extent = state.queue(topic, queue);
       const start = fields["setZeroIfNotFound"] === "false" ? undefined : youngStartOf(state, extent);
-      const offset = state.consumed(group, topic, queue) ?? start;
+      const offset = resumeOffsetOf(state, group, extent) ?? start;
       if (offset !== undefined)
         reply({ fields: { offset: String(state.clientOffsets.toClient(extent, offset)) } });
       else reply(refuse(responseCodes.notFound, `the group ${group} has no offset in this queue`));
     });
   }
 
-  update(fields: Fields, reply: Respond): void {
-    this.commit(positionOf(this.context.state, fields), reply);
+  /** @param isConsumer false for a tool. */
+  update(fields: Fields, isConsumer: boolean, reply: Respond): void {
+    const { state } = this.context;
+    const position = positionOf(state, fields);
+    this.commit(isConsumer && state.format >= 4 ? { ...position, isProgress: true } : position, reply);
   }
 
   /** Commits the offset that a pull carries. The pull does not wait: the next one carries an offset again. */
   pulled(fields: Fields): void {
     if ((Number(fields["sysFlag"]) & pullCommitsFlag) === 0) return;
-    const position = positionOf(this.context.state, fields);
-    const { group, topic, queue, offset } = position;
+    const { group, topic, queue, offset } = positionOf(this.context.state, fields);
     const isValid = isGroupName(group) && Number.isSafeInteger(offset) && offset >= 0;
     if (isValid && offset !== this.context.state.consumed(group, topic, queue))
-      this.commit(position, () => undefined);
+      this.update(fields, true, () => undefined);
   }
 
-  commit(position: ConsumerOffset, reply: Respond): void {
+  commit(position: OffsetCommit, reply: Respond): void {
     const { state, clock } = this.context;
     if (!state.topics.has(position.topic)) return reply(noTopic(position.topic));
     if (!state.admitsPosition(position)) return reply(tooManyOffsets(state));

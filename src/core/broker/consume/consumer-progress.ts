@@ -15,17 +15,26 @@ export interface QueueProgress {
 
 export function progressOf(state: BrokerState, group: string, topic: string): readonly QueueProgress[] {
   const popped = state.deliveries.of(group, topic);
-  const oldestOpen = new Map<number, number>();
-  for (const { queue, offset } of popped?.open.values() ?? [])
-    oldestOpen.set(queue, Math.min(offset, oldestOpen.get(queue) ?? offset));
   return state.queuesOf(topic).map((queue) => {
     const pullOffset = popped?.next[queue.id] ?? state.consumed(group, topic, queue.id) ?? queue.first;
     return {
       queue,
       pullOffset,
-      consumerOffset: Math.min(pullOffset, oldestOpen.get(queue.id) ?? pullOffset),
+      consumerOffset: popped?.open.from(queue.id, 0).next().value?.offset ?? pullOffset,
     };
   });
+}
+
+/** Where a pull consumer continues: at the first retained message that its group has not acknowledged. */
+export function resumeOffsetOf(
+  state: BrokerState,
+  group: string,
+  { topic, id, first }: Queue,
+): number | undefined {
+  const popped = state.format >= 4 ? state.deliveries.of(group, topic) : undefined;
+  const next = popped?.next[id];
+  if (next === undefined) return state.consumed(group, topic, id);
+  return popped?.open.from(id, first).next().value?.offset ?? Math.max(first, next);
 }
 
 /** The store time of the message at an offset; 0 if it is not retained, or not indexed now. */
@@ -45,7 +54,7 @@ export interface Lags {
   readonly isTruncated: boolean;
 }
 const lagsMax = 1_000;
-/** Queues that `lagsOf` examines, in a few milliseconds. A message in flight counts as a tenth of one. */
+/** Queues that `lagsOf` examines, in a few milliseconds. */
 const lagWorkMax = 16_000;
 
 /** The lag of each group on each topic, as far as it can be computed in one turn. */
@@ -56,7 +65,7 @@ export function lagsOf(state: BrokerState): Lags {
     for (const topic of state.readers.topicsOf(group).keys()) {
       if (lags.length === lagsMax || work >= lagWorkMax) return { lags, isTruncated: true };
       const progress = progressOf(state, group, topic);
-      work += 1 + progress.length + (state.deliveries.of(group, topic)?.open.size ?? 0) / 10;
+      work += 1 + progress.length;
       if (progress.length > 0)
         lags.push({ group, topic, lag: progress.reduce((sum, queue) => sum + lagOf(queue), 0) });
     }

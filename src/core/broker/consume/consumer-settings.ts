@@ -7,6 +7,8 @@ export interface ConsumerSettings {
   readonly delayLevelsMs: readonly number[];
   /** `autoCreateSubscriptionGroup`. */
   readonly createsGroups: boolean;
+  /** `maxUnacknowledgedMessages`: a group with this many open deliveries on a topic gets no new messages of it. */
+  readonly unacknowledgedMax: number;
   /** The groups of the RocketMQ master that this broker group has imported. */
   readonly importedGroups?: ReadonlyMap<string, Partial<GroupSettings>> | undefined;
 }
@@ -14,4 +16,5 @@ export interface ConsumerSettings {
 export const defaultConsumerSettings: ConsumerSettings = {
   delayLevelsMs: defaultDelayLevelsMs,
   createsGroups: true,
+  unacknowledgedMax: 1_000_000,
 };

@@ -7,9 +7,10 @@ import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { groupName, receiptFields } from "../protocol/request-rules.ts";
 import { topicEntry, topicWithDefaults } from "../state/entries.ts";
+import { isBroadcasting } from "./clients.ts";
 import { noGroup } from "./consumer-groups.ts";
 import { ConsumerOffsets } from "./consumer-offsets.ts";
-import { isBroadcasting, OffsetResets } from "./offset-resets.ts";
+import { OffsetResets } from "./offset-resets.ts";
 import { StalePositions } from "./stale-positions.ts";
 
 /** Retry topics that one heartbeat creates. The next heartbeat creates more. */
@@ -97,7 +98,7 @@ export class ConsumerGroups {
     switch (code) {
       case requests.updateConsumerOffset:
         if (this.stale.isStale(connection, fields) && Number(fields["commitOffset"]) > 0) return respond({});
-        this.offsets.update(fields, reply);
+        this.offsets.update(fields, this.isConsumer(connection, fields), reply);
         return true;
       case requests.sendMessageBack:
         // As in RocketMQ, a group without retry queues discards the messages that it fails to process.
@@ -114,11 +115,20 @@ export class ConsumerGroups {
     }
   }
 
+  private isConsumer(connection: WireConnection, fields: Fields): boolean {
+    const isMember = this.context.clients.on(connection)?.consumerGroups.has(fields["consumerGroup"] ?? "");
+    return isMember === true || this.stale.hasPulled(connection, fields);
+  }
+
   private readRefusal(connection: WireConnection, fields: Fields): RemotingResponse | undefined {
     const { topic = "", consumerGroup: group = "" } = fields;
     const { state, groups, clients } = this.context;
     const { permission = permissions.read } = state.topics.get(topic) ?? {};
-    const forbid = (why: string): RemotingResponse => refuse(responseCodes.forbidden, why);
+    // The field tells these refusals, which an operator will lift, from missing access rights.
+    const forbid = (why: string): RemotingResponse => ({
+      ...refuse(responseCodes.forbidden, why),
+      fields: { paused: "true" },
+    });
     if ((this.context.operation.permission & permissions.read) === 0)
       return forbid("brokerPermission does not let this broker deliver messages");
     if ((permission & permissions.read) === 0)

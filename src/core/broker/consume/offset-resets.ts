@@ -9,16 +9,13 @@ import { type ConsumerOffset, resetEntry, toJson } from "../state/entries.ts";
 import type { Queue } from "../state/queues.ts";
 import { offsetAtTime } from "../state/store-times.ts";
 import { respondAfter } from "../steps.ts";
-import type { Client } from "./clients.ts";
+import { isBroadcasting } from "./clients.ts";
 import { noGroup } from "./consumer-groups.ts";
 import { type ConsumerOffsets, commitBatchMax, tooManyOffsets } from "./consumer-offsets.ts";
 import { progressOf } from "./consumer-progress.ts";
 import { offsetIn, pullFields } from "./pulls.ts";
 
 const encoder = new TextEncoder();
-
-export const isBroadcasting = (client: Client | undefined, group: string): boolean =>
-  /^broadcasting$/i.test(String(client?.consumerGroups.get(group)?.messageModel));
 
 /**
  * Moves the offsets of a consumer group, whether or not it is running. As in RocketMQ 5, a pull consumer learns

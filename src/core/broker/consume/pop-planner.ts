@@ -2,10 +2,12 @@ import type { Task } from "../../base/task.ts";
 import type { BrokerContext } from "../context.ts";
 import { orElse } from "../index/message-index.ts";
 import type { BrokerState } from "../state/broker-state.ts";
-import { type Scan, skipped } from "../state/deliveries.ts";
+import type { Subscription } from "../state/deliveries.ts";
 import type { Queue } from "../state/queues.ts";
+import { type Scan, skipped } from "../state/takes.ts";
 import type { Filter } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
+import { openMaxOf } from "./group-counts.ts";
 
 export interface PopPlan {
   readonly group: string;
@@ -30,8 +32,8 @@ interface Budget {
 export function* planTake(context: BrokerContext, plan: PopPlan): Task<readonly Scan[]> {
   const { state } = context;
   const { group, topic, count, firstQueue } = plan;
-  const { inFlightMax } = state.capacity;
-  const free = inFlightMax - (state.deliveries.of(group, topic)?.open.size ?? 0);
+  const openMax = openMaxOf(state, context.consumerSettings.unacknowledgedMax);
+  const free = openMax - (state.deliveries.of(group, topic)?.open.size ?? 0);
   const budget = { messages: Math.min(count, free), scan: new FilterScan(context, plan.filter) };
   const queues = state.topics.get(topic)?.readQueues ?? 0;
   const scans: Scan[] = [];
@@ -44,8 +46,6 @@ export function* planTake(context: BrokerContext, plan: PopPlan): Task<readonly 
   return scans;
 }
 
-type Subscription = Pick<PopPlan, "group" | "topic">;
-
 /** Whether a plan would have any message to look at. It reads no index. */
 export function hasUntakenMessages(state: BrokerState, subscription: Subscription): boolean {
   const queues = state.topics.get(subscription.topic)?.readQueues ?? 0;
@@ -56,7 +56,8 @@ export function hasUntakenMessages(state: BrokerState, subscription: Subscriptio
   return false;
 }
 
-function nextOffset(state: BrokerState, { group, topic }: Subscription, queue: Queue): number {
+/** The first message of a queue that a group has not been delivered. */
+export function nextOffset(state: BrokerState, { group, topic }: Subscription, queue: Queue): number {
   const progress = state.deliveries.of(group, topic);
   const next = progress === undefined ? state.consumed(group, topic, queue.id) : progress.next[queue.id];
   return Math.max(next ?? 0, queue.first);

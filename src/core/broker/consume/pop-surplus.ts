@@ -1,4 +1,4 @@
-import type { Delivery } from "../state/deliveries.ts";
+import type { Delivery } from "../state/open-deliveries.ts";
 
 /**
  * Messages that a pop took but its response could not hold. No consumer has seen their receipts, so the next

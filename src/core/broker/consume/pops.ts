@@ -9,18 +9,21 @@ import { type Located, orElse } from "../index/message-index.ts";
 import { aboutSubscription } from "../objects.ts";
 import type { Sends } from "../produce/sends.ts";
 import { deadLetterTopicOf, requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
-import { decodeMessage, withOffsets } from "../protocol/message.ts";
-import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
+import { decodeMessage, encodeMessage, withOffsets } from "../protocol/message.ts";
+import type { RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply } from "../protocol/remoting-server.ts";
-import type { BrokerState } from "../state/broker-state.ts";
-import { countAccepted, type Delivery, type Receipt, type Take } from "../state/deliveries.ts";
-import { receiptEntry, takeEntry, takenOf } from "../state/entries.ts";
+import type { Receipt } from "../state/deliveries.ts";
+import { type ReceiptChange, receiptEntry, takeEntry, takenOf } from "../state/entries.ts";
+import type { Delivery } from "../state/open-deliveries.ts";
 import { retains } from "../state/queues.ts";
+import { countAccepted, type Take } from "../state/takes.ts";
 import { respondAfter } from "../steps.ts";
 import { everything, type Filter, filterOf, matches } from "./filter.ts";
 import { hasUntakenMessages, planTake } from "./pop-planner.ts";
 import { PopSizes, popMessagesMax } from "./pop-sizes.ts";
 import { PopSurplus } from "./pop-surplus.ts";
+import { receiptFor, receiptOf, receiptText } from "./receipts.ts";
+import type { RetryExchange } from "./retry-exchange.ts";
 
 interface PendingPop {
   readonly connection: WireConnection;
@@ -29,6 +32,8 @@ interface PendingPop {
   readonly countMax: number;
   readonly invisibleMs: number;
   readonly filter: Filter;
+  /** Takes precedence over the `retryMaxTimes` of its group. */
+  readonly retriesMax: number | undefined;
   readonly until: Micros;
   readonly reply: Reply;
   /** Its last take skipped messages and delivered none. It waits for the next poll, so that skips share entries. */
@@ -47,6 +52,8 @@ interface Turns {
   claimed: number;
   /** The messages that they are expected to deliver. Another take would only compete for these. */
   expected: number;
+  /** Whether the last take went mostly to retries. The next one prefers new messages, so that retries starve none. */
+  hasRetried: boolean;
 }
 
 const plannedMax = 1_024;
@@ -55,28 +62,12 @@ const waitMax: Micros = 60_000 * millisecond;
 /** How often waiting pops are retried, because a message's invisible time may have expired. */
 const pollInterval: Micros = 100 * millisecond;
 const noMessage = { code: responseCodes.pullNotFound, remark: "no message is available" };
-const receiptText = ({ queue, offset, attempt }: Delivery): string => `${queue}:${offset}:${attempt}`;
-
-/** @param text `QUEUE:OFFSET:ATTEMPT`. */
-export function receiptOf(
-  { consumerGroup: group = "", topic = "", extraInfo = "" }: Fields,
-  state: BrokerState,
-): Receipt {
-  const [queue = -1, offset = -1, attempt = -1] = extraInfo.split(":").map(Number);
-  const shown = offset - state.deletions.receiptBase(topic);
-  return {
-    group,
-    topic,
-    queue,
-    offset: state.clientOffsets.messageAt(state.queue(topic, queue), shown),
-    attempt,
-  };
-}
 
 /** Delivers messages to pop consumers, which acknowledge each message. */
 export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
+  private readonly retries: RetryExchange;
   /** By topic. No set is empty. */
   private readonly waiting = new Map<string, Set<PendingPop>>();
   /** A pop that was being served when its connection closed must not wait again. */
@@ -89,9 +80,11 @@ export class Pops {
   private pollTimer: Timer | undefined;
   private isOpen = false;
 
-  constructor(context: BrokerContext, sends: Sends) {
+  constructor(context: BrokerContext, sends: Sends, retries: RetryExchange) {
     this.context = context;
     this.sends = sends;
+    this.retries = retries;
+    retries.adopted = (topic, group) => this.arrived(topic, group);
   }
 
   private get now(): number {
@@ -109,15 +102,20 @@ export class Pops {
       longPollTime = pollTime,
       exp,
       expType,
+      maxReconsumeTimes,
+      retry,
     } = fields;
     if (code === requests.withdrawPop) return this.withdraw(connection, topic, popId, reply);
     const invisibleMs = Number(invisibleTime);
-    if (code !== requests.popMessage)
+    if (code !== requests.popMessage) {
+      const receipt = receiptOf(fields, this.context.state);
+      if (code === requests.ackMessage) return this.settleOrExtend(receipt, reply);
+      const hasFailed = retry === "true" && this.context.state.format >= 4;
       return this.settleOrExtend(
-        receiptOf(fields, this.context.state),
-        code === requests.ackMessage ? undefined : this.now + invisibleMs,
+        { ...receipt, until: this.now + invisibleMs, ...(hasFailed && { hasFailed }) },
         reply,
       );
+    }
     if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
     const filter = filterOf(exp, expType);
     if (!("tags" in filter)) return reply(filter);
@@ -131,6 +129,8 @@ export class Pops {
       countMax: Math.max(1, Number(maxMsgNums) || 1),
       invisibleMs,
       filter,
+      // As for remoting clients, a negative number selects the default.
+      retriesMax: Number(maxReconsumeTimes) >= 0 ? Number(maxReconsumeTimes) : undefined,
       until: this.context.clock.monotonic() + Math.min(waitMax, (Number(longPollTime) || 0) * millisecond),
       reply,
       id: popId,
@@ -147,12 +147,8 @@ export class Pops {
     reply({});
   }
 
-  private settleOrExtend(
-    receipt: Receipt,
-    until: number | undefined,
-    reply: (answer: RemotingResponse) => void,
-  ): void {
-    const entry = receiptEntry({ ...receipt, ...(until === undefined ? {} : { until }) });
+  private settleOrExtend(receipt: ReceiptChange, reply: (answer: RemotingResponse) => void): void {
+    const entry = receiptEntry(receipt);
     this.context.log.append([entry], (refusal, [applied]) => {
       const counted = applied?.outcome?.[0] === 1;
       // The next message of its message group can now be delivered.
@@ -174,7 +170,7 @@ export class Pops {
 
   private turnsOf({ group, topic }: PendingPop): Turns {
     const key = `${group}@${topic}`;
-    const turns = this.turns.get(key) ?? { firstQueue: 0, claimed: 0, expected: 0 };
+    const turns = this.turns.get(key) ?? { firstQueue: 0, claimed: 0, expected: 0, hasRetried: false };
     if (this.turns.size === subscriptionsMax) this.turns.clear();
     this.turns.set(key, turns);
     return turns;
@@ -184,6 +180,7 @@ export class Pops {
     const { state } = this.context;
     const { group, topic, filter } = pending;
     const turns = this.turnsOf(pending);
+    this.retries.adopt(pending);
     // A new message, a reset, or the expiry of a waiting message can each make a message available.
     const countChanges = (): number =>
       state
@@ -204,12 +201,17 @@ export class Pops {
       // Serve the surplus first, because a take would count another attempt for these messages.
       const surplus = this.surplus.claim(group, topic, countMax);
       if (surplus.length > 0) return void this.serveSurplus(pending, surplus);
-      const found = countAccepted(scans) + state.deliveries.countExpired(group, topic, this.now, count);
+      const lapsed = Math.min(count, state.deliveries.countExpired(pending, this.now));
+      const found = countAccepted(scans) + lapsed;
       // In a backlog that is deeper than a plan, the takes in flight cannot be compared with what is available.
       const unclaimed = found >= plannedMax ? countMax : found - turns.expected;
       // A take that only skips messages is needed too, but one at a time is enough.
-      if (unclaimed > 0 || (scans.length > 0 && turns.claimed === 0))
-        return void this.propose(pending, { countMax, scans }, Math.min(countMax, unclaimed));
+      if (unclaimed > 0 || (scans.length > 0 && turns.claimed === 0)) {
+        const prefersNew = state.format >= 4 && turns.hasRetried && lapsed > 0;
+        turns.hasRetried = !prefersNew && 2 * lapsed > countMax;
+        const plan = { countMax, scans, ...(prefersNew && { prefersNew }) };
+        return void this.propose(pending, plan, Math.min(countMax, unclaimed));
+      }
       // A take that began meanwhile has claimed all that this plan looked for. There may be more.
       if (found >= count) return void this.wait(pending);
       // A change while the index was being read has woken no pop.
@@ -219,13 +221,15 @@ export class Pops {
 
   private propose(
     pending: PendingPop,
-    { countMax, scans }: Required<Pick<Take, "countMax" | "scans">>,
+    { countMax, scans = [], prefersNew }: Pick<Take, "countMax" | "scans" | "prefersNew">,
     expected: number,
   ): void {
     const { state, log } = this.context;
     const { group, topic, invisibleMs, reply, filter } = pending;
     const turns = this.turnsOf(pending);
-    turns.firstQueue = scans[0] === undefined ? turns.firstQueue : scans[0].queue + 1;
+    // A take that goes to retries leaves the turn of the queues to the next one.
+    if (scans[0] !== undefined && !(turns.hasRetried && state.format >= 4))
+      turns.firstQueue = scans[0].queue + 1;
     turns.claimed += countMax;
     turns.expected += expected;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
@@ -237,6 +241,8 @@ export class Pops {
       invisibleMs,
       ...tags,
       ...(state.format > 1 && { scans }),
+      ...(state.format >= 4 && { openMax: this.context.consumerSettings.unacknowledgedMax }),
+      ...(prefersNew && { prefersNew }),
     };
     log.append(
       [takeEntry(take)],
@@ -258,9 +264,7 @@ export class Pops {
     const { group, topic, reply } = pending;
     const until = this.now + pending.invisibleMs;
     this.context.log.append(
-      surplus.map(({ queue, offset, attempt }) =>
-        receiptEntry({ group, topic, queue, offset, attempt, until }),
-      ),
+      surplus.map((delivery) => receiptEntry({ ...receiptFor(pending, delivery), until })),
       reply.guard((refusal, applied) => {
         if (refusal === undefined)
           return this.read(
@@ -278,13 +282,13 @@ export class Pops {
   }
 
   /** @returns the commit log offset of each message; -1 if it has expired or is not indexed now. */
-  private *locate(topic: string, taken: readonly Delivery[]): Task<readonly number[]> {
+  private *locate(taken: readonly Receipt[]): Task<readonly number[]> {
     const { state, index } = this.context;
-    const wanted = taken.map(({ queue, offset }) => ({ queue: state.queue(topic, queue), offset }));
+    const wanted = taken.map(({ topic, queue, offset }) => ({ queue: state.queue(topic, queue), offset }));
     const found: number[] = [];
     let entries: readonly Located[] = [];
     for (const [at, { queue, offset }] of wanted.entries()) {
-      if (queue.id !== wanted[at - 1]?.queue.id || !entries.some((entry) => entry.offset === offset)) {
+      if (queue !== wanted[at - 1]?.queue || !entries.some((entry) => entry.offset === offset)) {
         entries = retains(queue, offset)
           ? yield* orElse(index.entries(queue, offset, taken.length - at), [])
           : [];
@@ -298,43 +302,44 @@ export class Pops {
     const { state, log } = this.context;
     const { group, topic } = pending;
     const { responseBytesMax } = state.capacity;
+    const receipts = taken.map((delivery) => receiptFor(pending, delivery));
+    const texts = receipts.map((receipt) => receiptText(state, topic, receipt));
     if (taken.length > 0)
       this.context.events?.emit({
         action: taken.some(({ attempt }) => attempt > 1) ? "redelivers messages of" : "takes messages for",
         about: [aboutSubscription(group, topic)],
-        values: { receipts: taken.map(receiptText).join(" "), invisibleMs: pending.invisibleMs },
+        values: { receipts: texts.join(" "), invisibleMs: pending.invisibleMs },
       });
-    const receiptBase = state.deletions.receiptBase(topic);
-    const shown = taken.map(({ queue, offset }) =>
+    const shown = receipts.map(({ topic, queue, offset }) =>
       state.clientOffsets.toClient({ topic, id: queue }, offset),
     );
-    const copies = taken.map(
-      ({ queue, offset }) => state.deliveries.find({ group, topic, queue, offset })?.copy,
-    );
-    const commitLogOffsets = (yield* this.locate(topic, taken)).map((own, at) => copies[at]?.at ?? own);
+    const copies = receipts.map((receipt) => state.deliveries.find(receipt)?.copy);
+    const commitLogOffsets = (yield* this.locate(receipts)).map((own, at) => copies[at]?.at ?? own);
     log.readFor(pending.reply, commitLogOffsets, responseBytesMax, (messages) => {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
       // Make the messages that did not fit available to the next pop immediately, even under a new leader.
       const surplus = taken.slice(messages.length);
       if (this.isOpen) this.surplus.add(group, topic, surplus);
-      for (const { queue, offset, attempt } of surplus)
-        this.settleOrExtend({ group, topic, queue, offset, attempt }, this.now, () => undefined);
+      for (const receipt of receipts.slice(messages.length))
+        this.settleOrExtend({ ...receipt, until: this.now }, () => undefined);
       const delivered: { readonly receipt: string; readonly message: Uint8Array }[] = [];
       let denied: RemotingResponse | undefined;
-      for (const [at, delivery] of taken.entries()) {
+      for (const [at, receipt] of receipts.entries()) {
         const message = messages[at];
         // An unreadable message is redelivered once its invisible time expires.
         if (message === undefined) continue;
-        // So is one that this account may not read.
-        const refusal = pending.reply.refusalOf(needsToRead(topic, message));
+        // A consumer receives a retry under its origin.
+        const popped =
+          receipt.topic === topic ? message : encodeMessage({ ...decodeMessage(message), topic });
+        // A message that this account may not read is redelivered too.
+        const refusal = pending.reply.refusalOf(needsToRead(topic, popped));
         denied ??= refusal;
         if (refusal !== undefined) continue;
-        const offset = shown[at] as number;
-        const encoded = withOffsets(message, offset, copies[at]?.id ?? commitLogOffsets[at] ?? -1);
-        if (this.shouldDeliver(pending, delivery, encoded))
+        const id = copies[at]?.id ?? commitLogOffsets[at] ?? -1;
+        if (this.shouldDeliver(pending, receipt, message, id))
           delivered.push({
-            receipt: receiptText({ ...delivery, offset: receiptBase + offset }),
-            message: encoded,
+            receipt: texts[at] as string,
+            message: withOffsets(popped, shown[at] as number, id),
           });
       }
       if (delivered.length === 0 && denied !== undefined) return pending.reply(denied);
@@ -352,24 +357,28 @@ export class Pops {
    * out of retries.
    */
   private shouldDeliver(
-    { group, topic, filter }: PendingPop,
-    delivery: Delivery,
+    { group, topic, filter, retriesMax }: PendingPop,
+    receipt: Receipt,
     message: Uint8Array,
+    commitLogOffset: number,
   ): boolean {
-    const { queue, offset, attempt } = delivery;
-    const receipt = { group, topic, queue, offset, attempt };
-    // The message is either settled or redelivered, so the response does not matter.
-    const ignoreResponse = (): void => undefined;
     if (!matches(filter, message)) {
-      this.settleOrExtend(receipt, undefined, ignoreResponse);
+      // The message is either settled or redelivered, so the response does not matter.
+      this.settleOrExtend(receipt, () => undefined);
       return false;
     }
-    if (attempt <= this.context.groups.setting(group, "retryMaxTimes") + 1) return true;
+    if (receipt.attempt <= (retriesMax ?? this.context.groups.setting(group, "retryMaxTimes")) + 1)
+      return true;
     // Its copy would be delivered to this group again, and copied in turn.
     if (topic === deadLetterTopicOf(group)) return true;
+    // A pop that took only dead letters is waiting, and their message groups can continue.
+    const wake = ({ code }: RemotingResponse): void =>
+      void (code === undefined && this.arrived(topic, group));
     // A message that cannot become a dead letter is still delivered, or it would block its message group
     // forever.
-    return this.sends.sendToDeadLetter(decodeMessage(message), receipt, ignoreResponse) !== undefined;
+    return (
+      this.sends.sendToDeadLetter({ ...decodeMessage(message), commitLogOffset }, receipt, wake) !== undefined
+    );
   }
 
   private wait(pending: PendingPop): void {
@@ -421,10 +430,9 @@ export class Pops {
     const { group, topic } = pending;
     if (pending.idlePosition === state.position) return true;
     if (pending.hasSkipped === true || hasUntakenMessages(state, pending)) return false;
-    if ((state.deliveries.of(group, topic)?.open.size ?? 0) > 0)
-      return (
-        !this.surplus.has(group, topic) && state.deliveries.countExpired(group, topic, this.now, 1) === 0
-      );
+    if (this.retries.unadopted(pending).length > 0) return false;
+    if (state.deliveries.countOpen(pending, this.now).open > 0)
+      return !this.surplus.has(group, topic) && state.deliveries.countExpired(pending, this.now) === 0;
     pending.idlePosition = state.position;
     return true;
   }

@@ -8,17 +8,23 @@ import { type BrokerContext, noTopic, notLeader } from "../context.ts";
 import { orElse } from "../index/message-index.ts";
 import { BrokerProperties } from "../protocol/broker-properties.ts";
 import { responseCodes } from "../protocol/codes.ts";
+import { setReconsumed } from "../protocol/message.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import type { RemotingResponse, Reply } from "../protocol/remoting-server.ts";
 import type { BrokerState } from "../state/broker-state.ts";
 import { checkPulled } from "../state/invariants.ts";
 import { type Queue, queueKey } from "../state/queues.ts";
 import { respondAfter } from "../steps.ts";
+import { isBroadcasting } from "./clients.ts";
 import { addsTags, type Filter, filterOfPull } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
+import type { RetryExchange } from "./retry-exchange.ts";
+import { Unacknowledged } from "./unacknowledged.ts";
 
 interface Pull {
   readonly group: string;
+  /** A broadcasting consumer keeps its own progress. */
+  readonly isBroadcast: boolean;
   readonly topic: string;
   readonly queue: number;
   readonly offset: number;
@@ -62,7 +68,10 @@ export class Pulls {
   private readonly properties: BrokerProperties;
   private readonly waiting = new Map<string, Set<PendingPull>>();
 
-  constructor(context: BrokerContext) {
+  private readonly retries: RetryExchange;
+
+  constructor(context: BrokerContext, retries: RetryExchange) {
+    this.retries = retries;
     this.context = context;
     this.properties = new BrokerProperties(context.messaging);
   }
@@ -77,6 +86,7 @@ export class Pulls {
     if (!("tags" in filter)) return reply(filter);
     const pull: Pull = {
       group: consumerGroup,
+      isBroadcast: isBroadcasting(clients.on(connection), consumerGroup),
       topic,
       queue: Number(fields["queueId"]),
       offset: offsetIn(this.context.state, fields, "queueOffset"),
@@ -87,7 +97,9 @@ export class Pulls {
       reply,
     };
     if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
-    const { first, end } = this.context.state.queue(topic, pull.queue);
+    const queue = this.context.state.queue(topic, pull.queue);
+    const { first, end } = queue;
+    if (!pull.isBroadcast) this.retries.handOver(consumerGroup, queue);
     if (!(pull.offset >= first && pull.offset <= end)) return this.redirectOffset(pull);
     if (pull.offset < end) return this.deliver(pull);
     this.context.statistics.missRate.add(1);
@@ -168,19 +180,30 @@ export class Pulls {
     const { offset, filter, countMax, bytesMax } = pull;
     const scan = new FilterScan(this.context, filter);
     const matching: Uint8Array[] = [];
+    const owed = new Unacknowledged(
+      this.context.state,
+      pull.isBroadcast ? undefined : pull.group,
+      queue,
+      offset,
+      countMax,
+    );
+    const end = Math.min(queue.end, owed.limit);
     let [next, bytes] = [offset, 0];
     // The queue may have been trimmed or deleted while the pull waited.
-    while (offset >= queue.first && next < queue.end && scan.mayRead) {
+    while (offset >= queue.first && next < end && scan.mayRead) {
       const missing = countMax - matching.length;
-      const query = this.context.index.entries(queue, next, scan.stepFor(missing));
+      const query = this.context.index.entries(queue, next, Math.min(end - next, scan.stepFor(missing)));
       const entries = yield* next === offset ? query : orElse(query, []);
-      const wanted = entries.filter(({ tag }) => filter.hashes?.includes(tag) ?? true);
+      const wanted = entries.filter(
+        ({ tag, offset }) => !owed.isAcknowledged(offset) && (filter.hashes?.includes(tag) ?? true),
+      );
       // Only an SQL filter rejects many of the messages that are read.
       const inspected = yield* filter.sql === undefined
         ? scan.inspect(wanted.slice(0, missing), Math.max(1, bytesMax - bytes))
         : scan.inspect(wanted);
       let at = 0;
       for (const entry of entries) {
+        if (owed.isAcknowledged(entry.offset)) continue;
         const inspection = entry === wanted[at] ? inspected[at++] : { isRejected: true, message: undefined };
         if (inspection === undefined && filter.sql === undefined && inspected.length < missing)
           return this.found(pull, next, matching);
@@ -197,9 +220,12 @@ export class Pulls {
         else {
           bytes += inspection.message.length;
           const shown = this.context.state.clientOffsets.toClient(queue, next);
-          matching.push(this.properties.addTo(inspection.message, shown, entry.commitLogOffset));
+          const message = this.properties.addTo(inspection.message, shown, entry.commitLogOffset);
+          const attempts = owed.attemptsAt(next);
+          if (attempts !== undefined) setReconsumed(message, attempts);
+          matching.push(message);
         }
-        next += 1;
+        next = owed.next(next + 1);
         if (matching.length === countMax) return this.found(pull, next, matching);
       }
       if (entries.length === 0) break;

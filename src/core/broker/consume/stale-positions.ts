@@ -23,6 +23,10 @@ export class StalePositions {
     this.state = state;
   }
 
+  hasPulled(connection: WireConnection, fields: Fields): boolean {
+    return this.pulledAt.get(connection)?.has(keyOf(fields)) === true;
+  }
+
   isStale(connection: WireConnection, fields: Fields): boolean {
     const { topic = "" } = fields;
     const { topics, deletions } = this.state;

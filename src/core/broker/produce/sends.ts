@@ -48,7 +48,7 @@ import {
   queueOffsetOf,
   refusals,
 } from "../state/entries.ts";
-import { isGroupTopic } from "../state/origins.ts";
+import { isGroupTopic, isRetryTopic } from "../state/origins.ts";
 import { type QueueCounts, queueOfGroup, queuesInUse, readableQueue } from "../state/placement.ts";
 import { halfOf, isHalf } from "../transactions/half-messages.ts";
 import { delayOfLevel, delayOfRetry, dueOf } from "./delay.ts";
@@ -356,12 +356,27 @@ export class Sends {
     return this.republish(message, deadLetterTopicOf(settles.group), { settles }, done);
   }
 
-  private republish(
+  /** As `sendToDeadLetter`, in the other direction: the dead letter becomes a retry without any attempt. */
+  replay(
+    message: StoredMessage,
+    settles: Receipt,
+    done: (answer: RemotingResponse) => void,
+  ): RemotingResponse | undefined {
+    return this.republish(message, retryTopicOf(settles.group), { settles }, done, 0);
+  }
+
+  /** The entry that moves a popped message to its group's retry topic; undefined if that is impossible. */
+  retryEntry(message: StoredMessage, settles: Receipt): Uint8Array | undefined {
+    const entry = this.copyEntry(message, retryTopicOf(settles.group), { settles }, settles.attempt);
+    return entry instanceof Uint8Array ? entry : undefined;
+  }
+
+  private copyEntry(
     message: StoredMessage,
     topic: string,
     note: MessageNote,
-    done: (answer: RemotingResponse) => void,
-  ): RemotingResponse | undefined {
+    reconsumed: number,
+  ): Uint8Array | RemotingResponse {
     if (!this.context.state.admitsTopic(topic)) return tooManyTopics;
     const { retryTopic, originId, delayLevel } = propertyNames;
     const properties = new Map(propertiesOf(message.properties));
@@ -377,7 +392,7 @@ export class Sends {
       topic,
       queue: note.due === undefined ? 0 : message.commitLogOffset % Math.min(readQueues, writeQueues),
       properties: joinProperties(properties),
-      reconsumed: message.reconsumed + 1,
+      reconsumed,
       storedAt: this.now,
       storeHost: this.context.address,
     };
@@ -386,10 +401,22 @@ export class Sends {
     if (entry.length > entryBodyBytesMax)
       return refuse(responseCodes.illegalMessage, `the message is too large to be copied to ${topic}`);
     this.context.events?.emit({
-      action: note.due === undefined ? "creates a dead letter from" : "schedules a retry of",
+      action: isRetryTopic(topic) ? "schedules a retry of" : "creates a dead letter from",
       about: [aboutMessage(message.commitLogOffset), aboutTopic(topic)],
       values: { retries: next.reconsumed },
     });
+    return entry;
+  }
+
+  private republish(
+    message: StoredMessage,
+    topic: string,
+    note: MessageNote,
+    done: (answer: RemotingResponse) => void,
+    reconsumed: number = message.reconsumed + 1,
+  ): RemotingResponse | undefined {
+    const entry = this.copyEntry(message, topic, note, reconsumed);
+    if (!(entry instanceof Uint8Array)) return entry;
     this.context.log.append([entry], (refusal, [applied]) => {
       if (refusal !== undefined) return done(refusal);
       if (applied?.outcome === undefined) return done(outcomeUnknown("its result is no longer known"));

@@ -159,6 +159,11 @@ export function setStoredAt(message: Uint8Array, storedAt: number): void {
   putU64(message, at.storedAt + layoutOf(message).born, storedAt);
 }
 
+/** Changes a message in place. */
+export function setReconsumed(message: Uint8Array, reconsumed: number): void {
+  putU32(message, at.reconsumed + layoutOf(message).both, reconsumed);
+}
+
 /** The fields that decide where a message is enqueued. This is much cheaper than `decodeMessage`. */
 export function addressOf(message: Uint8Array): Pick<NewMessage, "topic" | "queue" | "storedAt"> {
   const { born, topicStart, topicEnd } = layoutOf(message);

@@ -158,6 +158,7 @@ const brokerRequests: RequestRules = new Map([
         // A pop that can be withdrawn waits for `longPollTime` instead. Releases up to 0.4 ignore both.
         popId: optional(name),
         longPollTime: long,
+        maxReconsumeTimes: int,
         exp: expression,
         expType: optional(name),
       },
@@ -168,8 +169,13 @@ const brokerRequests: RequestRules = new Map([
     requests.withdrawPop,
     rule("read", { consumerGroup: groupName, topic: name, popId: name }, responseCodes.illegalMessage),
   ],
+  [requests.replayDeadLetter, rule("read", receipt, responseCodes.illegalMessage)],
+  [requests.getGroupCounts, rule("read", { topic: optional(name) })],
   [requests.ackMessage, rule("read", receipt, responseCodes.staleReceipt)],
-  [requests.changeInvisibleTime, rule("read", { ...receipt, invisibleTime }, responseCodes.illegalMessage)],
+  [
+    requests.changeInvisibleTime,
+    rule("read", { ...receipt, invisibleTime, retry: optional(name) }, responseCodes.illegalMessage),
+  ],
   [
     requests.sendMessageBack,
     rule("read", {

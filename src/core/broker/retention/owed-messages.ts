@@ -30,6 +30,8 @@ export class OwedMessages {
   /** The offsets of half messages, and then the messages in flight. */
   private readonly others: Iterator<number | Omit<Receipt, "attempt">>;
   private deferred: readonly Owed[] = [];
+  /** Whether the last popped message was too young, and so are all later ones in its queue. */
+  private isQueueDone = false;
 
   constructor(context: BrokerContext, before: number) {
     this.context = context;
@@ -90,8 +92,13 @@ export class OwedMessages {
     const { transactions, deliveries } = this.context.state;
     yield* Array.from(transactions.pending.keys(), Number);
     for (const { group, topic } of [...deliveries.subscriptions()])
-      for (const { queue, offset } of [...(deliveries.of(group, topic)?.open.values() ?? [])])
+      for (let place = { queue: 0, offset: 0 }; ; ) {
+        const { queue, offset } = deliveries.of(group, topic)?.open.first(place) ?? {};
+        if (queue === undefined || offset === undefined) break;
+        this.isQueueDone = false;
         yield { group, topic, queue, offset };
+        place = this.isQueueDone ? { queue: queue + 1, offset: 0 } : { queue, offset: offset + 1 };
+      }
   }
 
   private *undelayed(): Task<readonly Owed[] | undefined> {
@@ -135,6 +142,7 @@ export class OwedMessages {
     const queue = state.queue(topic, message.queue);
     const mayBeOld = copy === undefined && retains(queue, offset) && hasMessageBefore(queue, this.before);
     const id = mayBeOld ? yield* this.idAt(queue, offset) : copy?.id;
+    this.isQueueDone = id === undefined ? retains(queue, offset) && !mayBeOld : id >= this.before;
     if (id === undefined) return [];
     return [
       {

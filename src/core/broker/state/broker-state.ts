@@ -15,7 +15,7 @@ import {
   type ScheduleProgress,
   type Sweep,
 } from "./delayed-messages.ts";
-import { Deliveries, type Receipt, type Take, windowOf } from "./deliveries.ts";
+import { Deliveries } from "./deliveries.ts";
 import {
   type Carried,
   type ConsumerOffset,
@@ -24,7 +24,9 @@ import {
   kinds,
   messageOf,
   noteOf,
+  type OffsetCommit,
   type Postponement,
+  type ReceiptChange,
   refusals,
   type Topic,
   type TopicUpdate,
@@ -38,7 +40,9 @@ import { movesGroups, Placement } from "./placement.ts";
 import { type Queue, Queues, queueKey } from "./queues.ts";
 import { Readers } from "./readers.ts";
 import { resizeHazardOf } from "./resize-hazards.ts";
+import { ScheduledRetries } from "./scheduled-retries.ts";
 import { StateTables, type Table } from "./state-tables.ts";
+import { type Adoption, type Take, windowOf } from "./takes.ts";
 import { TopicDeletions } from "./topic-deletions.ts";
 import { TransactionTable } from "./transaction-table.ts";
 
@@ -76,6 +80,7 @@ export class BrokerState implements Application {
   readonly groups: GroupState;
   readonly transactions: TransactionTable = new TransactionTable(this.tables);
   readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
+  readonly scheduledRetries: ScheduledRetries = new ScheduledRetries(this.tables);
   readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
   /** The format once `formatOne` is gone. */
   private version: SnapshotHead["version"] = 2;
@@ -176,23 +181,24 @@ export class BrokerState implements Application {
     this.readers.add(group, topic);
   }
 
-  private storeOffsets(offsets: readonly ConsumerOffset[]): void {
-    for (const { group, topic, queue, offset } of offsets) {
+  private storeOffsets(offsets: readonly OffsetCommit[]): void {
+    for (const { group, topic, queue, offset, isProgress } of offsets) {
       if (!this.topics.has(topic) || !this.groups.acceptCommit({ group, topic, queue, offset })) continue;
+      const isRewind = offset < (this.consumed(group, topic, queue) ?? 0);
       this.offsets.set(offsetKey(group, topic, queue), offset);
       this.readers.add(group, topic, queue + 1);
-      // Pull and pop consumers share their progress: `mqadmin cloneGroupOffset` moves a group by committing.
       if (
-        this.format > 1 &&
-        this.deliveries.of(group, topic) !== undefined &&
-        queue < this.readQueuesOf(topic)
+        this.format === 1 ||
+        this.deliveries.of(group, topic) === undefined ||
+        queue >= this.readQueuesOf(topic)
       )
-        this.deliveries.reset({
-          group,
-          topic,
-          queue,
-          offset: Math.min(offset, this.queue(topic, queue).end),
-        });
+        continue;
+      // Pull and pop consumers share their progress. `mqadmin cloneGroupOffset` moves a group by committing, but a
+      // consumer's commit takes back no acknowledgement, unless that consumer has gone back itself.
+      const { first, end } = this.queue(topic, queue);
+      const position = { group, topic, queue, offset: Math.min(offset, end) };
+      if (isProgress && !isRewind) this.deliveries.advance(position, first);
+      else this.deliveries.reset(position);
     }
   }
 
@@ -215,7 +221,7 @@ export class BrokerState implements Application {
       case kinds.deleteTopic:
         return void this.deleteTopic(fromJson<string>(content));
       case kinds.offsets:
-        return void this.storeOffsets(fromJson<ConsumerOffset[]>(content));
+        return void this.storeOffsets(fromJson<OffsetCommit[]>(content));
       case kinds.groups:
         return void this.groups.update(fromJson<GroupUpdate>(content));
       case kinds.deleteGroup:
@@ -224,11 +230,15 @@ export class BrokerState implements Application {
         return void this.resetOffsets(fromJson<OffsetReset>(content));
       case kinds.take:
         return this.take(fromJson<Take>(content));
+      case kinds.adoption:
+        return void this.adopt(fromJson<Adoption>(content));
       case kinds.receipt: {
-        const receipt = fromJson<Receipt & { readonly until?: number }>(content);
-        const { until } = receipt;
+        const receipt = fromJson<ReceiptChange>(content);
+        const { until, hasFailed } = receipt;
         const counted =
-          until === undefined ? this.deliveries.acknowledge(receipt) : this.deliveries.extend(receipt, until);
+          until === undefined
+            ? this.deliveries.acknowledge(receipt)
+            : this.deliveries.extend(receipt, until, hasFailed);
         return new Uint8Array([Number(counted)]);
       }
       case kinds.expire:
@@ -241,6 +251,7 @@ export class BrokerState implements Application {
         return void this.upgrade();
       case kinds.upgradeToFour:
         this.version = 4;
+        this.deliveries.upgrade();
         return void this.upgrade();
       case kinds.trim:
         return void this.trim(fromJson<Trim>(content));
@@ -293,8 +304,19 @@ export class BrokerState implements Application {
           ({ queue, commitLogOffset }) => queue < queues && holds(this.queue(topic, queue), commitLogOffset),
         )
         .map(windowOf);
-    const firstOf = (queue: number): number => (queue < queues ? this.queue(topic, queue).first : 0);
+    const firstOf = (queue: number, holder: string): number =>
+      queue < queues || this.format >= 4 ? this.queue(holder, queue).first : 0;
     return toJson(this.deliveries.take(take, windows, firstOf, this.expired));
+  }
+
+  private adopt(adoption: Adoption): void {
+    const subscription = { group: adoption.group, topic: retryTopicOf(adoption.group) };
+    const queue = this.queue(subscription.topic, adoption.queue);
+    // As for the scans of a take.
+    if (!holds(queue, adoption.commitLogOffset)) return;
+    this.beginDeliveries(subscription);
+    this.groups.completeResets(subscription, this.readQueuesOf(subscription.topic));
+    this.deliveries.adopt(adoption, queue.first);
   }
 
   private expireInMemory(before: number): void {
@@ -310,6 +332,8 @@ export class BrokerState implements Application {
     const { deletions, topics } = this;
     deletions.expire(before, (topic) => topics.has(topic));
     this.groups.dropResets(({ topic }) => !topics.has(topic) && !deletions.isDeletedSince(topic, -1));
+    if (this.format >= 4)
+      this.deliveries.dropExpired((queue, topic) => this.queue(topic, queue).first, before);
     this.expire(before);
   }
 
@@ -411,6 +435,7 @@ export class BrokerState implements Application {
     this.queues.forgetTopic(name);
     this.clientOffsets.forgetTopic(name);
     this.placement.forgetTopic(name);
+    this.scheduledRetries.forgetTopic(name);
     this.formatOne?.forgetTopic(name);
     for (const group of this.readers.groupsOf(name).keys())
       this.forgetReader(group, name, this.format >= 3 ? 0 : undefined);
@@ -440,6 +465,7 @@ export class BrokerState implements Application {
     const original = released ?? note.commits;
     const isOrphan = original !== undefined && this.deletions.isOrphan(original, message);
     if (released !== undefined && !this.takeOffSchedule(released, sweep)) return refusals.stale;
+    if (released !== undefined) this.scheduledRetries.released(topic, message, released);
     if (!this.transactions.admit(note, this.topics.has(topic) && !isOrphan)) return refusals.stale;
     if (isOrphan) return refusals.noTopic;
     if (!this.topics.has(topic)) {
@@ -453,6 +479,7 @@ export class BrokerState implements Application {
       return outcome;
     }
     if (due !== undefined) {
+      if (this.format >= 4) this.scheduledRetries.added(topic, message, commitLogOffset);
       this.addToSchedule({ due, message: commitLogOffset });
       return outcome;
     }
@@ -540,6 +567,7 @@ export class BrokerState implements Application {
       } = this.tables.restore<SnapshotHead>(chunks));
       this.formatOne = undefined;
     }
+    this.deliveries.restored(this.format >= 4);
     this.topicNameBytes = 0;
     for (const name of this.topics.keys()) this.topicNameBytes += name.length;
     this.readers.clear();

@@ -1,100 +1,42 @@
+import { retryTopicOf } from "../protocol/codes.ts";
+import { DeliveryPages } from "./delivery-pages.ts";
 import { checkDeliveries, checkTaken } from "./invariants.ts";
+import {
+  byDeadline,
+  type Deadlines,
+  type Delivery,
+  type DeliveryCopy,
+  OpenDeliveries,
+  type Place,
+} from "./open-deliveries.ts";
 import { StateTables, type Table } from "./state-tables.ts";
+import type { Adoption, Take, Window } from "./takes.ts";
 
-/** A message in flight to one consumer. It is invisible to other consumers until a deadline. */
-export interface Delivery {
-  readonly queue: number;
-  readonly offset: number;
-  /** Starts at 1. Only the latest attempt counts: an older receipt acknowledges nothing. */
-  readonly attempt: number;
-  /** Milliseconds since the Unix epoch. */
-  readonly until: number;
-  /** The hash of its message group; omitted if it has none. */
-  readonly order?: number;
-  readonly copy?: DeliveryCopy;
-}
-
-/** Keeps an unacknowledged message available to its consumer group after it has expired from its queue. */
-export interface DeliveryCopy {
-  /** The commit log offsets of the message and of the copy. */
-  readonly id: number;
-  readonly at: number;
-  /** The deadline, if it had passed when the copy was made. Unless a consumer takes the message, this copy is the last. */
-  readonly lapsedAt?: number;
-}
-
-export interface Take {
+export interface Subscription {
   readonly group: string;
   readonly topic: string;
-  readonly countMax: number;
-  readonly now: number;
-  readonly invisibleMs: number;
-  /** Hashes of the tags that the consumer wants. If omitted, every message matches. */
-  readonly tags?: readonly number[];
-  /** In format 2: the only messages that the take looks at, in this order. */
-  readonly scans?: readonly Scan[];
 }
 
-/** What the leader found in consecutive messages of a queue. */
-export interface Scan {
-  readonly queue: number;
-  /** The offsets of the first message. */
-  readonly offset: number;
-  readonly commitLogOffset: number;
-  /** Pairs of a count and a mark: the hash of the messages' group, 0 without one, or `skipped`. */
-  readonly runs: readonly number[];
-}
-/** Marks messages that the consumer's filter rejects. */
-export const skipped = -1;
-
-/** The messages of the scans that the filter accepts. */
-export function countAccepted(scans: readonly Scan[]): number {
-  let count = 0;
-  for (const { runs } of scans)
-    for (let at = 0; at < runs.length; at += 2) if (runs[at + 1] !== skipped) count += runs[at] as number;
-  return count;
-}
-
-export interface Receipt {
-  readonly group: string;
-  readonly topic: string;
-  readonly queue: number;
-  readonly offset: number;
+/** `topic` is the one that holds the message. */
+export interface Receipt extends Subscription, Place {
   readonly attempt: number;
 }
 
-/** The part of a queue that a take may deliver from. */
-export interface Window {
-  readonly queue: number;
-  readonly from: number;
-  readonly end: number;
-  /** Called with ascending offsets. @returns the hash of the message group; undefined to skip the message. */
-  orderAt(offset: number): number | undefined;
-}
-
-export function windowOf({ queue, offset: from, runs }: Scan): Window {
-  const end = runs.reduce((sum, count, at) => (at % 2 === 0 ? sum + count : sum), from);
-  let [at, runStart] = [0, from];
-  const orderAt = (offset: number): number | undefined => {
-    for (; offset >= runStart + (runs[at] as number); at += 2) runStart += runs[at] as number;
-    return runs[at + 1] === skipped ? undefined : runs[at + 1];
-  };
-  return { queue, from, end, orderAt };
-}
+/** The topic that holds a message which a pop has taken. */
+export const holderOf = ({ group, topic }: Subscription, { origin }: Pick<Delivery, "origin">): string =>
+  origin === undefined ? topic : retryTopicOf(group);
 
 /** One consumer group's progress on one topic. */
 interface Progress {
-  /** For each queue, the first offset that has not been delivered yet. */
+  /** For each queue, the first offset that has not been delivered yet. Every open delivery is before it. */
   readonly next: number[];
-  readonly open: Map<string, Delivery>;
-  /** Message groups with a message in flight. Their next message must wait. */
-  readonly held: Set<string>;
+  /** Before format 4: the open deliveries, in the order of their first attempts. Empty afterwards. */
+  readonly listed: Map<string, Delivery>;
+  /** Indexes `listed`, or the pages. A snapshot does not read it. */
+  readonly open: OpenDeliveries;
 }
 
-export interface ProgressView {
-  readonly next: readonly number[];
-  readonly open: ReadonlyMap<string, Delivery>;
-}
+export type ProgressView = { readonly next: readonly number[]; readonly open: OpenDeliveries };
 
 interface SavedProgress {
   readonly next: number[];
@@ -102,7 +44,7 @@ interface SavedProgress {
 }
 type Saved = readonly (readonly [string, SavedProgress])[];
 
-/** A consumer group with this many unacknowledged messages gets no new ones. */
+/** Before format 4, a consumer group with this many unacknowledged messages of a topic gets no new ones. */
 export const inFlightMax = 10_000;
 /** The most messages that one take skips because their tags do not match. */
 export const skippedMax = 100_000;
@@ -112,65 +54,120 @@ interface TakeLimits {
   readonly skippedMax: number;
 }
 
-const keyOf = ({ queue, offset }: { readonly queue: number; readonly offset: number }): string =>
-  `${queue}:${offset}`;
-const heldKey = ({ queue, order }: { readonly queue: number; readonly order?: number }): string =>
-  `${queue}:${order}`;
+/** A queue's oldest offset. */
+type FirstOf = (queue: number, topic: string) => number;
 
-const saveProgress = ({ next, open }: Progress): SavedProgress => ({
+const keyOf = ({ queue, offset }: Place): string => `${queue}:${offset}`;
+const subscriptionKey = ({ group, topic }: Subscription): string => `${group}@${topic}`;
+
+const saveProgress = ({ next, listed }: Progress): SavedProgress => ({
   next: [...next],
-  open: [...open.values()],
+  open: [...listed.values()],
 });
 const loadProgress = ({ next, open }: SavedProgress): Progress => ({
   next,
-  open: new Map(open.map((delivery) => [keyOf(delivery), delivery])),
-  held: new Set(open.filter(({ order }) => order !== undefined).map(heldKey)),
+  listed: new Map(open.map((delivery) => [keyOf(delivery), delivery])),
+  open: new OpenDeliveries(),
 });
-const copyOf = ({ next, open, held }: Progress): Progress => ({ next: [...next], open: new Map(open), held });
+const copyOf = ({ next, listed, open }: Progress): Progress => ({
+  next: [...next],
+  listed: new Map(listed),
+  open,
+});
+
+/** @param expired the commit log offset before which copies have expired. */
+export const hasCopy = ({ copy }: Delivery, expired: number): boolean => (copy?.at ?? -1) >= expired;
+
+function setNext({ next }: Progress, queue: number, offset: number): void {
+  while (next.length < queue) next.push(0);
+  next[queue] = offset;
+}
 
 /**
- * Tracks the messages in flight to pop consumers, which acknowledge each message. Like all broker state, it
- * is derived from the log.
+ * Tracks the messages that pop consumers have received and not acknowledged. Like all broker state, it is derived
+ * from the log.
  */
 export class Deliveries {
   /** Lets the leader notice a reset during a read. It is not part of the replicated state. */
   resetCount = 0;
   private readonly groups: Table<Progress>;
+  private readonly pages: DeliveryPages;
+  /** Whether the group has format 4. */
+  private isPaged = false;
   private readonly limits: TakeLimits;
 
   constructor(limits: TakeLimits = { inFlightMax, skippedMax }, tables: StateTables = new StateTables()) {
     this.limits = limits;
     this.groups = tables.define("deliveries", { save: saveProgress, load: loadProgress });
+    this.pages = new DeliveryPages(tables);
+  }
+
+  /** Switches to format 4. */
+  upgrade(): void {
+    this.isPaged = true;
+    for (const [key, { listed }] of this.groups) {
+      this.groups.beforeEdit(key, copyOf);
+      for (const delivery of listed.values()) this.pages.put(key, delivery);
+      listed.clear();
+    }
+  }
+
+  /** Call once the tables have been restored. */
+  restored(isPaged: boolean): void {
+    this.isPaged = isPaged;
+    for (const { listed, open } of this.groups.values())
+      for (const delivery of listed.values()) open.add(delivery);
+    for (const [key, page] of this.pages.entries())
+      for (const delivery of page) this.groups.get(key)?.open.add(delivery);
   }
 
   /** A group's progress, for a change in place. */
-  private edit(group: string, topic: string): Progress | undefined {
-    const key = `${group}@${topic}`;
+  private edit(subscription: Subscription): Progress {
+    const key = subscriptionKey(subscription);
     this.groups.beforeEdit(key, copyOf);
-    return this.groups.get(key);
+    const known = this.groups.get(key);
+    if (known !== undefined) return known;
+    const created = loadProgress({ next: [], open: [] });
+    this.groups.set(key, created);
+    return created;
   }
 
-  private progress(group: string, topic: string): Progress {
-    const known = this.edit(group, topic);
-    if (known !== undefined) return known;
-    const created: Progress = { next: [], open: new Map(), held: new Set() };
-    this.groups.set(`${group}@${topic}`, created);
-    return created;
+  /** @param replaced the delivery at the same place. */
+  private put(subscription: Subscription, delivery: Delivery, replaced?: Delivery): void {
+    const { listed, open } = this.edit(subscription);
+    if (replaced === undefined) open.add(delivery);
+    else open.replace(replaced, delivery);
+    if (this.isPaged) this.pages.put(subscriptionKey(subscription), delivery);
+    else listed.set(keyOf(delivery), delivery);
+  }
+
+  private close(subscription: Subscription, delivery: Delivery): void {
+    const { listed, open } = this.edit(subscription);
+    open.delete(delivery);
+    if (this.isPaged) this.pages.delete(subscriptionKey(subscription), [delivery]);
+    else listed.delete(keyOf(delivery));
+  }
+
+  /** Closes a queue's deliveries from an offset on, and before `end`. */
+  private closeRange(start: Omit<Receipt, "attempt">, end: number): void {
+    const { listed, open } = this.edit(start);
+    const closed: Delivery[] = [];
+    for (const delivery of open.from(start.queue, start.offset)) {
+      if (delivery.offset >= end) break;
+      closed.push(delivery);
+    }
+    open.deleteRange(closed);
+    if (this.isPaged) this.pages.delete(subscriptionKey(start), closed);
+    else for (const delivery of closed) listed.delete(keyOf(delivery));
   }
 
   /**
    * Initializes a group's progress before its first take of a topic. @param consumed the group's committed
    * offset in a queue.
    */
-  begin(
-    { group, topic }: Pick<Take, "group" | "topic">,
-    consumed: (queue: number) => number | undefined,
-    queues: number,
-  ): void {
-    if (this.groups.has(`${group}@${topic}`)) return;
-    this.progress(group, topic).next.push(
-      ...Array.from({ length: queues }, (_, queue) => consumed(queue) ?? 0),
-    );
+  begin(subscription: Subscription, consumed: (queue: number) => number | undefined, queues: number): void {
+    if (this.groups.has(subscriptionKey(subscription))) return;
+    this.edit(subscription).next.push(...Array.from({ length: queues }, (_, queue) => consumed(queue) ?? 0));
   }
 
   /** Undefined unless the group has taken messages of the topic. */
@@ -179,128 +176,219 @@ export class Deliveries {
   }
 
   /** Marks a message as already in flight. @param order undefined if there is no such message. */
-  hold(
-    { group, topic, queue, offset, until }: Omit<Receipt & Delivery, "attempt">,
-    order: number | undefined,
-  ): void {
-    const progress = this.progress(group, topic);
+  hold(message: Omit<Receipt & Delivery, "attempt">, order: number | undefined): void {
+    const { queue, offset, until } = message;
     // A message that has not been delivered yet will be delivered normally.
-    if (order === undefined || offset >= (progress.next[queue] ?? 0)) return;
-    const delivery = { queue, offset, attempt: 1, until, ...(order === 0 ? {} : { order }) };
-    progress.open.set(keyOf(delivery), delivery);
-    if (order !== 0) progress.held.add(heldKey(delivery));
+    if (order === undefined || offset >= (this.edit(message).next[queue] ?? 0)) return;
+    this.put(
+      message,
+      { queue, offset, attempt: 1, until, ...(order === 0 ? {} : { order }) },
+      this.find(message),
+    );
   }
 
   find(message: Omit<Receipt, "attempt">): Delivery | undefined {
-    return this.of(message.group, message.topic)?.open.get(keyOf(message));
+    return this.of(message.group, message.topic)?.open.get(message);
   }
 
-  /** @returns false unless the message is in flight. */
+  /** @returns false unless the message is open. */
   carry(message: Omit<Receipt, "attempt">, copy: DeliveryCopy): boolean {
     const delivery = this.find(message);
-    if (delivery !== undefined)
-      this.edit(message.group, message.topic)?.open.set(keyOf(message), { ...delivery, copy });
+    if (delivery !== undefined) this.put(message, { ...delivery, copy }, delivery);
     return delivery !== undefined;
   }
 
+  /** The deliveries that pops of a topic repeat: its own, and those of its messages in the group's retry topic. */
+  private deadlinesOf({ group, topic }: Subscription): readonly Deadlines[] {
+    const [own, retries] = [this.of(group, topic)?.open, this.of(group, retryTopicOf(group))?.open];
+    const all =
+      own !== undefined && own === retries
+        ? Array.from(own.origins(), (origin) => own.deadlinesOf(origin))
+        : [own?.deadlinesOf(undefined), retries?.deadlinesOf(topic)];
+    return all.filter((deadlines) => deadlines !== undefined);
+  }
+
+  /** The next `countMax` of the deliveries that are visible again. Before format 4, all of them. */
+  private lapsed(take: Take): readonly Delivery[] {
+    const { countMax } = take;
+    if (!this.isPaged)
+      return this.countExpired(take, take.now) === 0
+        ? []
+        : [...this.edit(take).listed.values()].filter(({ until }) => until <= take.now);
+    const found: Delivery[] = [];
+    for (const list of this.deadlinesOf(take).flatMap(({ leased, failed }) => [leased, failed])) {
+      const end = found.length + countMax;
+      for (const delivery of list.from())
+        if (delivery.until > take.now || found.push(delivery) === end) break;
+    }
+    const isRetry = ({ origin }: Delivery): number => Number(origin !== undefined);
+    return found.sort((a, b) => byDeadline(a, b) || isRetry(a) - isRetry(b)).slice(0, countMax);
+  }
+
   /**
-   * Messages whose invisible time has expired are delivered before new ones.
-   * @param firstOf a queue's oldest offset.
+   * Messages whose invisible time has expired are delivered before new ones, unless the take prefers those.
    * @param expired the commit log offset before which copies have expired.
    */
-  take(
-    take: Take,
-    windows: readonly Window[],
-    firstOf: (queue: number) => number,
-    expired = 0,
-  ): readonly Delivery[] {
-    const { group, topic, countMax, now, invisibleMs } = take;
-    const progress = this.progress(group, topic);
-    const until = now + invisibleMs;
+  take(take: Take, windows: readonly Window[], firstOf: FirstOf, expired = 0): readonly Delivery[] {
+    const { open } = this.edit(take);
     const taken: Delivery[] = [];
-    for (const delivery of progress.open.values()) {
+    if (!take.prefersNew) this.takeAgain(take, taken, firstOf, expired);
+    this.takeNew(take, taken, windows, firstOf);
+    if (take.prefersNew) this.takeAgain(take, taken, firstOf, expired);
+    checkTaken(taken, take.countMax);
+    checkDeliveries({ inFlight: open.size, lockedGroups: open.heldCount });
+    return taken;
+  }
+
+  private takeAgain(take: Take, taken: Delivery[], firstOf: FirstOf, expired: number): void {
+    const { group, countMax, now, invisibleMs } = take;
+    if (taken.length === countMax) return;
+    // With an invisible time of 0, the new messages of this take are visible again already.
+    const isNew = ({ queue, offset, origin }: Delivery): boolean =>
+      origin === undefined && taken.some((other) => other.queue === queue && other.offset === offset);
+    const lapsed = this.lapsed(take);
+    for (const delivery of take.prefersNew ? lapsed.filter((one) => !isNew(one)) : lapsed) {
       if (taken.length === countMax) break;
-      if (delivery.until > now) continue;
-      if (delivery.offset < firstOf(delivery.queue) && (delivery.copy?.at ?? -1) < expired) {
-        close(progress, delivery);
+      const subscription = { group, topic: holderOf(take, delivery) };
+      if (delivery.offset < firstOf(delivery.queue, subscription.topic) && !hasCopy(delivery, expired)) {
+        this.close(subscription, delivery);
         continue;
       }
-      const redelivery = { ...delivery, attempt: delivery.attempt + 1, until };
-      progress.open.set(keyOf(delivery), redelivery);
+      const { hasFailed: _, ...kept } = delivery;
+      const redelivery = { ...kept, attempt: delivery.attempt + 1, until: now + invisibleMs };
+      this.put(subscription, redelivery, delivery);
       // The size of an outcome is limited.
-      const { copy: _, ...reported } = redelivery;
+      const { copy: __, ...reported } = redelivery;
       taken.push(reported);
     }
-    const { inFlightMax, skippedMax } = this.limits;
+  }
+
+  private takeNew(take: Take, taken: Delivery[], windows: readonly Window[], firstOf: FirstOf): void {
+    const { topic, countMax, now, invisibleMs, openMax = this.limits.inFlightMax } = take;
+    const progress = this.edit(take);
+    const until = now + invisibleMs;
     let skips = 0;
     for (const { queue, from, end, orderAt } of windows) {
-      let offset = Math.max(progress.next[queue] ?? 0, firstOf(queue));
+      let offset = Math.max(progress.next[queue] ?? 0, firstOf(queue, topic));
       // An earlier take has delivered fewer messages than the leader expected.
       if (offset < from) continue;
       for (; offset < end && taken.length < countMax; offset++) {
-        if (progress.open.size >= inFlightMax || skips >= skippedMax) break;
+        if (progress.open.size >= openMax || skips >= this.limits.skippedMax) break;
         const order = orderAt(offset);
         if (order === undefined) {
           skips += 1;
           continue;
         }
         // The next message of a group waits until the one before it is acknowledged.
-        if (order !== 0 && progress.held.has(heldKey({ queue, order }))) break;
+        if (order !== 0 && progress.open.isHeld(queue, order)) break;
         const first = { queue, offset, attempt: 1, until, ...(order === 0 ? {} : { order }) };
-        progress.open.set(keyOf(first), first);
-        if (order !== 0) progress.held.add(heldKey(first));
+        this.put(take, first);
         taken.push(first);
       }
-      while (progress.next.length < queue) progress.next.push(0);
-      progress.next[queue] = offset;
+      setNext(progress, queue, offset);
     }
-    checkTaken(taken, countMax);
-    checkDeliveries({ inFlight: progress.open.size, lockedGroups: progress.held.size });
-    return taken;
   }
 
-  /** Counts the messages in flight whose invisible time has expired, up to `countMax`. */
-  countExpired(group: string, topic: string, now: number, countMax: number): number {
+  /** The adopted messages are visible at once. @param first the oldest offset of their queue. */
+  adopt({ group, queue, offset: from, retries, openMax }: Adoption, first: number): void {
+    const subscription = { group, topic: retryTopicOf(group) };
+    const progress = this.edit(subscription);
+    let offset = Math.max(progress.next[queue] ?? 0, first);
+    // The group has been reset since the leader looked.
+    if (offset < from) return;
+    for (const [attempt, origin] of retries.slice(offset - from)) {
+      if (progress.open.size >= openMax) break;
+      this.put(subscription, { queue, offset: offset++, attempt, until: 0, ...(origin && { origin }) });
+    }
+    setNext(progress, queue, offset);
+  }
+
+  /** Counts the messages that are visible again to pops of a topic. */
+  countExpired(subscription: Subscription, now: number): number {
+    const isExpired = ({ until }: Delivery): boolean => until <= now;
     let count = 0;
-    for (const { until } of this.of(group, topic)?.open.values() ?? [])
-      if (until <= now && ++count === countMax) break;
+    for (const { leased, failed } of this.deadlinesOf(subscription))
+      count += leased.count(isExpired) + failed.count(isExpired);
     return count;
   }
 
-  /** Whether a message group of a queue has a message in flight. */
+  /** Counts the unacknowledged messages of a topic, and those of them that a consumer still has. */
+  countOpen(subscription: Subscription, now: number): { readonly open: number; readonly inFlight: number } {
+    let [open, inFlight] = [0, 0];
+    for (const { leased, failed } of this.deadlinesOf(subscription)) {
+      open += leased.size + failed.size;
+      inFlight += leased.size - leased.count(({ until }) => until <= now);
+    }
+    return { open, inFlight };
+  }
+
+  /** Whether a message group of a queue has an open delivery. */
   isHeld({ group, topic, queue }: Pick<Receipt, "group" | "topic" | "queue">, order: number): boolean {
-    return this.groups.get(`${group}@${topic}`)?.held.has(heldKey({ queue, order })) === true;
+    return this.of(group, topic)?.open.isHeld(queue, order) === true;
   }
 
   /** @returns false for a stale receipt. */
   acknowledge(receipt: Receipt): boolean {
-    const progress = this.edit(receipt.group, receipt.topic);
-    const delivery = progress?.open.get(keyOf(receipt));
-    if (progress === undefined || delivery?.attempt !== receipt.attempt) return false;
-    close(progress, delivery);
+    const delivery = this.find(receipt);
+    if (delivery?.attempt !== receipt.attempt) return false;
+    this.close(receipt, delivery);
     return true;
   }
 
   /** Changes the deadline until which the message is invisible. @returns as `acknowledge`. */
-  extend(receipt: Receipt, until: number): boolean {
-    const open = this.edit(receipt.group, receipt.topic)?.open;
-    const delivery = open?.get(keyOf(receipt));
+  extend(receipt: Receipt, until: number, hasFailed = false): boolean {
+    const delivery = this.find(receipt);
     if (delivery?.attempt !== receipt.attempt) return false;
-    open?.set(keyOf(receipt), { ...delivery, until });
+    const { hasFailed: _, ...kept } = delivery;
+    this.put(receipt, { ...kept, until, ...(hasFailed && { hasFailed }) }, delivery);
     return true;
   }
 
-  /** Continues a queue at another offset. The receipts of its messages in flight become stale. */
-  reset({ group, topic, queue, offset }: Omit<Receipt, "attempt">): void {
-    const progress = this.edit(group, topic);
-    if (progress === undefined) return;
+  /** Continues a queue at another offset. The receipts of its open deliveries become stale. */
+  reset(position: Omit<Receipt, "attempt">): void {
+    if (!this.groups.has(subscriptionKey(position))) return;
     this.resetCount += 1;
-    for (const delivery of progress.open.values()) if (delivery.queue === queue) close(progress, delivery);
-    while (progress.next.length < queue) progress.next.push(0);
-    progress.next[queue] = offset;
+    this.closeRange({ ...position, offset: 0 }, Number.POSITIVE_INFINITY);
+    setNext(this.edit(position), position.queue, position.offset);
   }
 
-  *subscriptions(): Generator<Pick<Take, "group" | "topic">> {
+  /**
+   * A pull consumer has processed a queue's messages before an offset.
+   * @param first the queue's oldest offset. The consumer cannot have pulled the messages before it, so they stay open.
+   */
+  advance(position: Omit<Receipt, "attempt">, first: number): void {
+    const { queue, offset } = position;
+    const progress = this.edit(position);
+    this.resetCount += 1;
+    this.closeRange({ ...position, offset: first }, offset);
+    setNext(progress, queue, Math.max(offset, progress.next[queue] ?? 0));
+  }
+
+  /** Closes the visible deliveries whose messages have expired, because no take may come. Parameters as for `take`. */
+  dropExpired(firstOf: FirstOf, expired: number): void {
+    for (const subscription of this.subscriptions()) {
+      const { open, next } = this.groups.get(subscriptionKey(subscription)) as Progress;
+      for (let queue = 0; queue < next.length && open.size > 0; queue++) {
+        const first = firstOf(queue, subscription.topic);
+        const kept: number[] = [];
+        let hasExpired = false;
+        for (const delivery of open.from(queue, 0)) {
+          if (delivery.offset >= first) break;
+          // A consumer may still acknowledge a message that it has received.
+          const isVisible = delivery.until === (delivery.copy?.lapsedAt ?? 0);
+          if (hasCopy(delivery, expired) || !isVisible) kept.push(delivery.offset);
+          else hasExpired = true;
+        }
+        let offset = 0;
+        for (const end of hasExpired ? [...kept, first] : []) {
+          if (offset < end) this.closeRange({ ...subscription, queue, offset }, end);
+          offset = end + 1;
+        }
+      }
+    }
+  }
+
+  *subscriptions(): Generator<Subscription> {
     for (const key of this.groups.keys()) {
       const end = key.lastIndexOf("@");
       yield { group: key.slice(0, end), topic: key.slice(end + 1) };
@@ -308,7 +396,9 @@ export class Deliveries {
   }
 
   forget(group: string, topic: string): void {
-    this.groups.delete(`${group}@${topic}`);
+    const key = subscriptionKey({ group, topic });
+    if (this.isPaged) this.pages.delete(key, [...(this.groups.get(key)?.open.values() ?? [])]);
+    this.groups.delete(key);
   }
 
   /** For a snapshot in format 1. */
@@ -316,12 +406,8 @@ export class Deliveries {
     return Array.from(this.groups, ([key, progress]) => [key, saveProgress(progress)]);
   }
 
+  /** Call `restored` afterwards. */
   load(saved: Saved): void {
     for (const [key, progress] of saved) this.groups.set(key, loadProgress(progress));
   }
-}
-
-function close({ open, held }: Progress, delivery: Delivery): void {
-  open.delete(keyOf(delivery));
-  if (delivery.order !== undefined) held.delete(heldKey(delivery));
 }

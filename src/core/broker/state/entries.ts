@@ -5,9 +5,11 @@ import { remembering, transientBytes } from "../protocol/buffers.ts";
 import { permissions, propertyNames } from "../protocol/codes.ts";
 import { encodeMessage, hashOf, type NewMessage } from "../protocol/message.ts";
 import type { Sweep } from "./delayed-messages.ts";
-import type { Delivery, DeliveryCopy, Receipt, Take } from "./deliveries.ts";
+import type { Receipt } from "./deliveries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
+import type { Delivery, DeliveryCopy } from "./open-deliveries.ts";
 import type { QueueStart } from "./queues.ts";
+import type { Adoption, Take } from "./takes.ts";
 import type { Abort, Checks, Half } from "./transaction-table.ts";
 
 export interface Topic {
@@ -34,6 +36,18 @@ export interface ConsumerOffset {
   readonly topic: string;
   readonly queue: number;
   readonly offset: number;
+}
+
+export interface OffsetCommit extends ConsumerOffset {
+  /** From format 4: a pull consumer reports its progress. Otherwise a tool moves the group. */
+  readonly isProgress?: true;
+}
+
+/** Acknowledges a message or, with `until`, changes its deadline. */
+export interface ReceiptChange extends Receipt {
+  readonly until?: number;
+  /** As in `Delivery`. */
+  readonly hasFailed?: true;
 }
 
 /** What the state machine needs to know about a message, besides the message itself. */
@@ -95,6 +109,7 @@ export const kinds = {
   postpone: 10,
   upgradeToThree: 11,
   upgradeToFour: 12,
+  adoption: 13,
   groups: 16,
   deleteGroup: 17,
   reset: 18,
@@ -145,7 +160,7 @@ export const messageOf = (body: Uint8Array): Uint8Array | undefined =>
 export type TopicUpdate = Topic & { readonly isForced?: true };
 export const topicEntry = (topic: TopicUpdate): Uint8Array => entry(kinds.topic, toJson(topic));
 export const deleteTopicEntry = (topic: string): Uint8Array => entry(kinds.deleteTopic, toJson(topic));
-export const offsetsEntry = (offsets: readonly ConsumerOffset[]): Uint8Array =>
+export const offsetsEntry = (offsets: readonly OffsetCommit[]): Uint8Array =>
   entry(kinds.offsets, toJson(offsets));
 export const groupsEntry = (update: GroupUpdate): Uint8Array => entry(kinds.groups, toJson(update));
 export const deleteGroupEntry = (group: GroupDeletion): Uint8Array => entry(kinds.deleteGroup, toJson(group));
@@ -153,12 +168,9 @@ export const resetEntry = (reset: OffsetReset): Uint8Array => entry(kinds.reset,
 /** Delivers messages to a pop consumer. */
 export const takeEntry = (take: Take): Uint8Array => entry(kinds.take, toJson(take));
 export const takenOf = (outcome: Uint8Array): readonly Delivery[] => fromJson<Delivery[]>(outcome);
-/**
- * Acknowledges a message by its receipt or, with `until`, changes its invisible time. The outcome is 1 if the
- * receipt was valid.
- */
-export const receiptEntry = (receipt: Receipt & { readonly until?: number }): Uint8Array =>
-  entry(kinds.receipt, toJson(receipt));
+export const adoptionEntry = (adoption: Adoption): Uint8Array => entry(kinds.adoption, toJson(adoption));
+/** The outcome is 1 if the receipt was valid. */
+export const receiptEntry = (receipt: ReceiptChange): Uint8Array => entry(kinds.receipt, toJson(receipt));
 /**
  * Drops the messages before this commit log offset from the queues, because retention has deleted them from
  * the log. It has no effect in format 2.

@@ -26,7 +26,7 @@ export function checkDeliveries(counts: { readonly inFlight: number; readonly lo
 
 /** Called with the messages of one take. */
 export function checkTaken(
-  taken: readonly { readonly queue: number; readonly offset: number }[],
+  taken: readonly { readonly queue: number; readonly offset: number; readonly origin?: string }[],
   countMax: number,
 ): void {
   // Earlier versions logged fractional counts, for which a take returns every message that is due again.
@@ -34,7 +34,7 @@ export function checkTaken(
     taken.length <= countMax || !Number.isInteger(countMax),
     "a take returns at most the requested count",
   );
-  const distinct = new Set(taken.map(({ queue, offset }) => `${queue}:${offset}`));
+  const distinct = new Set(taken.map(({ queue, offset, origin }) => `${queue}:${offset}:${origin}`));
   assert(distinct.size === taken.length, "a take returns a message at most once");
 }
 

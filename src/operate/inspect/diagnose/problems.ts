@@ -99,6 +99,12 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
     const text = `The disk of ${who} is ${Math.round(100 * share)}% full; ${bytesText(disk?.freeBytes ?? 0)} is free.`;
     yield warning("disk-space", text, space, server);
   }
+  for (const { group, topic, limit } of broker?.stoppedGroups ?? []) {
+    const text = `The consumer group ${group} gets no new messages of ${topic} from ${who}, because it has reached the limit of ${limit} unacknowledged messages.`;
+    const advice =
+      "Fix the consumers that fail, or raise maxUnacknowledgedMessages, which applies once an upgrade is finalized. No message is lost before it expires.";
+    yield warning("group-stopped", text, advice, server);
+  }
   if (certificateDays !== undefined && certificateDays < certificateDaysMin) {
     const when = certificateDays < 0 ? "has expired" : `expires in ${counted(certificateDays, "day")}`;
     yield warning("certificate", `The certificate of ${who} ${when}.`, renewAdvice, server);

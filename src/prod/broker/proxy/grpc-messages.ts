@@ -196,11 +196,13 @@ export class GrpcMessages {
 
   /** Reports the outcome of a delivery, and stops renewing it. */
   private async settle(code: number, request: SettleRequest): Promise<Status> {
+    // A push consumer leaves renewals to the proxy, so it changes the invisible time only after a failure.
+    const isRetry = code === requests.changeInvisibleTime && this.renewals.has(receiptKey(request));
     await this.renewals.end(receiptKey(request));
-    return await this.sendReceipt(code, request);
+    return await this.sendReceipt(code, request, isRetry);
   }
 
-  private async sendReceipt(code: number, request: SettleRequest): Promise<Status> {
+  private async sendReceipt(code: number, request: SettleRequest, isRetry = false): Promise<Status> {
     const { group, topic, receiptHandle, invisibleDuration } = request;
     const [name, extraInfo = ""] = receiptHandle.split(" ");
     if (!isReceipt(extraInfo))
@@ -210,6 +212,7 @@ export class GrpcMessages {
       topic: topic.name,
       extraInfo,
       invisibleTime: String(msOf(invisibleDuration)),
+      ...(isRetry && { retry: "true" }),
     };
     const answer = await this.routes.sendToLeader(
       topic.name,

@@ -87,6 +87,10 @@ export class Renewals {
     });
   }
 
+  has(receipt: string): boolean {
+    return this.held.has(receipt);
+  }
+
   /** Stops renewing, because the consumer is settling the message. */
   async end(receipt: string): Promise<void> {
     const message = this.held.get(receipt);

@@ -63,6 +63,8 @@ export function objectsOfCommand(command: Command): readonly string[] {
     }
     case "take":
       return [aboutSubscription(command.take.group, command.take.topic)];
+    case "adoption":
+      return [aboutSubscription(command.adoption.group, `%RETRY%${command.adoption.group}`)];
     case "receipt":
       return [aboutSubscription(command.receipt.group, command.receipt.topic)];
     case "offsets":

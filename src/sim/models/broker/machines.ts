@@ -89,6 +89,9 @@ export function brokerRole({
         delayMsMax: setup.delayMsMax,
         messaging: setup.messaging,
         releaseBytesMax: simulatedLimits.batchBytesMax,
+        // Each broker has another limit, which must not make their states differ.
+        unacknowledgedMax:
+          setup.capacity.inFlightMax + 2 * machines.findIndex(({ node }) => node === spec.node),
       };
       const old = imported?.logOn(clock, (): number => service.state.expired);
       const monitor = new BrokerMonitor({
@@ -137,6 +140,7 @@ export function brokerRole({
         access: setup.hasAcl ? accessControl(setup.areAdminsUnrestricted) : undefined,
         consumerSettings: {
           createsGroups: setup.createsGroups,
+          unacknowledgedMax: shared.unacknowledgedMax,
           importedGroups: imported?.groups,
           delayLevelsMs: setup.delayLevels.split(" ").map((_, at) => levelMs(at + 1, setup.delayLevels)),
         },

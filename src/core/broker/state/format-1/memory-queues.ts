@@ -1,11 +1,12 @@
 import { concatBytes } from "../../../base/bytes.ts";
 import type { Capacity } from "../../capacity.ts";
 import type { QueueEntry } from "../../index/run-builder.ts";
-import type { Deliveries, Take, Window } from "../deliveries.ts";
+import type { Deliveries } from "../deliveries.ts";
 import { fromJson, type Topic } from "../entries.ts";
 import { checkRestored } from "../invariants.ts";
 import { noMessage, type Queues, queueKey, queueOfKey, type Stored } from "../queues.ts";
 import { chunksOf } from "../state-tables.ts";
+import type { Take, Window } from "../takes.ts";
 import { ConsumeQueue, recordBytes } from "./consume-queue.ts";
 import { Schedule } from "./schedule.ts";
 

@@ -82,6 +82,7 @@ export function allows(
     case requests.litePullMessage:
     case requests.popMessage:
     case requests.withdrawPop:
+    case requests.replayDeadLetter:
     case requests.ackMessage:
     case requests.changeInvisibleTime:
     case requests.queryConsumerOffset:
@@ -112,6 +113,7 @@ export function allows(
     case requests.searchOffsetByTime:
     case requests.getTopicStats:
     case requests.getGroupsOfTopic:
+    case requests.getGroupCounts:
     case requests.queryMessage:
       return may.reads(topic);
     case requests.viewStatistics:

@@ -1,14 +1,15 @@
 import { getU16 } from "../../../../core/base/bytes.ts";
-import type { Receipt, Take } from "../../../../core/broker/state/deliveries.ts";
 import type {
-  ConsumerOffset,
   MessageNote,
+  OffsetCommit,
   Postponement,
+  ReceiptChange,
   Topic,
   TopicUpdate,
   Trim,
 } from "../../../../core/broker/state/entries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../../core/broker/state/group-state.ts";
+import type { Adoption, Take } from "../../../../core/broker/state/takes.ts";
 import type { Abort, Checks } from "../../../../core/broker/state/transaction-table.ts";
 import { type Fields, parse } from "./frames.ts";
 import { hash, type Message, readMessage } from "./messages.ts";
@@ -18,12 +19,13 @@ export type Command =
   | { readonly kind: "barrier" }
   | { readonly kind: "message"; readonly note: MessageNote; readonly message: Message }
   | { readonly kind: "topic"; readonly topic: TopicUpdate }
-  | { readonly kind: "offsets"; readonly offsets: readonly ConsumerOffset[] }
+  | { readonly kind: "offsets"; readonly offsets: readonly OffsetCommit[] }
   | { readonly kind: "groups"; readonly update: GroupUpdate }
   | { readonly kind: "deleteGroup"; readonly group: GroupDeletion }
   | { readonly kind: "reset"; readonly reset: OffsetReset }
   | { readonly kind: "take"; readonly take: Take }
-  | { readonly kind: "receipt"; readonly receipt: Receipt & { readonly until?: number } }
+  | { readonly kind: "receipt"; readonly receipt: ReceiptChange }
+  | { readonly kind: "adoption"; readonly adoption: Adoption }
   | ({ readonly kind: "abort" } & Abort)
   | ({ readonly kind: "checks" } & Checks)
   | { readonly kind: "deleteTopic"; readonly name: string }
@@ -61,6 +63,8 @@ export function readCommand(body: Uint8Array): Command {
       return { kind: "upgrade", format: 3 };
     case 12:
       return { kind: "upgrade", format: 4 };
+    case 13:
+      return { kind: "adoption", adoption: parse(content) };
     case 9:
       return { kind: "trim", trim: parse(content) };
     case 10:

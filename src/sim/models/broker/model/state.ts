@@ -1,15 +1,19 @@
 import type { Capacity } from "../../../../core/broker/capacity.ts";
 import type { Sweep } from "../../../../core/broker/state/delayed-messages.ts";
-import type { Delivery, Receipt, Scan, Take } from "../../../../core/broker/state/deliveries.ts";
+import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
 import type {
   Carried,
   ConsumerOffset,
   MessageNote,
+  OffsetCommit,
+  ReceiptChange,
   Topic,
   TopicUpdate,
   Trim,
 } from "../../../../core/broker/state/entries.ts";
 import type { GroupDeletion, OffsetReset } from "../../../../core/broker/state/group-state.ts";
+import type { Delivery } from "../../../../core/broker/state/open-deliveries.ts";
+import type { Adoption, Scan, Take } from "../../../../core/broker/state/takes.ts";
 import { type Command, plainTopic } from "./commands.ts";
 import { GroupTable } from "./groups.ts";
 import { hash, type Message } from "./messages.ts";
@@ -100,6 +104,8 @@ export class StateModel {
   /** In format 2: the entry that set each due time, the number of sweeps, and the count that the entries imply. */
   readonly scheduledBy: Map<number, number> = new Map();
   sweeps = 0;
+  /** The upgrade to format 4, from which scheduled retries are counted. */
+  countedFrom: number = Number.POSITIVE_INFINITY;
   /** In format 3: the latest copy of each delayed message, and the latest of them all. */
   readonly copies: Map<number, number> = new Map();
   lastCopy = -1;
@@ -193,7 +199,9 @@ export class StateModel {
       case "take":
         return this.take(command.take);
       case "receipt":
-        return this.settle(command.receipt, command.receipt.until);
+        return this.settle(command.receipt);
+      case "adoption":
+        return void this.adopt(command.adoption);
       case "topic":
         return this.updateTopic(command.topic, commitLogOffset);
       case "offsets":
@@ -212,6 +220,7 @@ export class StateModel {
         return void this.trim(command.trim);
       case "upgrade": {
         const inMemory = this.format === 1 ? this.delayed : [];
+        if (command.format === 4) this.countedFrom = Math.min(this.countedFrom, commitLogOffset);
         if (command.format > this.format) this.format = command.format;
         for (const [at, due] of inMemory) this.schedule(at, due, commitLogOffset);
         return undefined;
@@ -233,21 +242,28 @@ export class StateModel {
     }
   }
 
-  commit(offsets: readonly ConsumerOffset[]): void {
+  commit(offsets: readonly OffsetCommit[]): void {
     for (const one of offsets) {
       const key = `${one.group}/${one.topic}/${one.queue}`;
       if (!this.topics.has(one.topic)) continue;
       if (this.resets.get(key)?.offset === one.offset) this.resets.delete(key);
       if (this.resets.has(key)) continue;
+      const advances = one.isProgress === true && one.offset >= (this.offsets.get(key)?.offset ?? 0);
       this.offsets.set(key, one);
       const [subscription, queue] = [
         this.subscription(one.group, one.topic),
         this.readQueues(one.topic)[one.queue],
       ];
       if (this.format === 1 || subscription === undefined || queue === undefined) continue;
-      subscription.open = subscription.open.filter((open) => open.queue !== queue.id);
+      const isUnseen = ({ offset }: Delivery): boolean => offset < queue.first || offset >= one.offset;
+      subscription.open = subscription.open.filter(
+        (open) => open.queue !== queue.id || (advances && isUnseen(open)),
+      );
       for (let id = 0; id < queue.id; id++) subscription.next[id] ??= 0;
-      subscription.next[queue.id] = Math.min(one.offset, queue.all.length);
+      subscription.next[queue.id] = Math.max(
+        Math.min(one.offset, queue.all.length),
+        advances ? (subscription.next[queue.id] ?? 0) : 0,
+      );
     }
   }
 
@@ -326,6 +342,13 @@ export class StateModel {
       this.deletedAt.delete(name);
       for (const [key, { topic }] of this.resets) if (topic === name) this.resets.delete(key);
     }
+    for (const one of this.format < 4 ? [] : this.subscriptions.values())
+      one.open = one.open.filter(
+        ({ queue, offset, until, copy }) =>
+          offset >= this.queue(one.topic, queue).first ||
+          until !== (copy?.lapsedAt ?? 0) ||
+          (copy?.at ?? -1) >= before,
+      );
     this.expire(before);
   }
 
@@ -389,7 +412,7 @@ export class StateModel {
       if (queues === undefined) return "no-topic";
       this.topics.set(message.topic, plainTopic(message.topic, queues));
     }
-    if (settles !== undefined && !this.settle(settles, undefined)) return "stale";
+    if (settles !== undefined && !this.settle(settles)) return "stale";
     if (half !== undefined) {
       this.transactions.begin(message.commitLogOffset, { ...half, topic: message.topic, checks: 0 });
       return 0;
@@ -435,13 +458,54 @@ export class StateModel {
     for (const { id } of queues) this.resets.delete(`${take.group}/${take.topic}/${id}`);
     const windows =
       this.format === 1 ? queues.map(wholeOf) : (take.scans ?? []).flatMap((one) => windowsOf(queues, one));
-    return this.deliver(this.subscribe(take.group, take.topic), take, windows);
+    return this.deliver(
+      this.subscribe(take.group, take.topic),
+      this.subscription(take.group, retryTopic),
+      take,
+      windows,
+    );
+  }
+
+  /** The entry gives the extent. The attempts and origins are the model's own. */
+  private adopt({ group, queue: id, offset: from, commitLogOffset, retries, openMax }: Adoption): void {
+    const topic = `%RETRY%${group}`;
+    const { first, all } = this.queue(topic, id);
+    if (from < first || all[from]?.message.commitLogOffset !== commitLogOffset) return;
+    const { next, open } = this.subscribe(group, topic);
+    for (const queue of this.readQueues(topic)) this.resets.delete(`${group}/${topic}/${queue.id}`);
+    const start = Math.max(first, next[id] ?? 0);
+    if (start < from) return;
+    const adopted = all.slice(start, from + retries.length).slice(0, Math.max(0, openMax - open.length));
+    for (const { queueOffset: offset, reconsumed: attempt, properties } of adopted.map(
+      ({ message }) => message,
+    )) {
+      const origin = properties["RETRY_TOPIC"];
+      open.push({ queue: id, offset, attempt, until: 0, ...(origin !== undefined && { origin }) });
+    }
+    while (next.length < id) next.push(0);
+    next[id] = start + adopted.length;
+  }
+
+  /** The open deliveries that pops of a topic repeat. */
+  repeatable(group: string, topic: string): readonly Delivery[] {
+    const retries = this.subscription(group, `%RETRY%${group}`);
+    const adopted = retries?.topic === topic ? [] : (retries?.open ?? []);
+    return [
+      ...(this.subscription(group, topic)?.open ?? []),
+      ...adopted.filter(({ origin }) => origin === topic),
+    ];
   }
 
   /** Whether pops without a filter would receive more than `count` messages. `only` names a queue, whose new messages alone count. */
   canDeliverMore(
     count: number,
-    { group, topic, now, only }: { group: string; topic: string; now: number; only?: number },
+    {
+      group,
+      topic,
+      now,
+      only,
+      openMax,
+    }: { group: string; topic: string; now: number; only?: number; openMax: number },
   ): boolean {
     const { next, open } = this.subscription(group, topic) ?? {
       next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
@@ -449,33 +513,76 @@ export class StateModel {
     };
     const copy = { group, topic, next: [...next], open: [...open] };
     const queues = this.readQueues(topic).filter(({ id }) => id === (only ?? id));
-    const take = { group, topic, now: only === undefined ? now : -1, countMax: count + 1, invisibleMs: 0 };
-    return this.deliver(copy, take, queues.map(wholeOf)).length > count;
+    const take = {
+      group,
+      topic,
+      now: only === undefined ? now : -1,
+      countMax: count + 1,
+      invisibleMs: 0,
+      ...(this.format >= 4 && { openMax }),
+    };
+    const retries = this.subscription(group, `%RETRY%${group}`);
+    return (
+      this.deliver(copy, retries && { ...retries, open: [...retries.open] }, take, queues.map(wholeOf))
+        .length > count
+    );
   }
 
+  /** @param retries the group's progress on its retry topic. */
   private deliver(
     subscription: Subscription,
-    { countMax, now, invisibleMs, tags }: Take,
+    retries: Subscription | undefined,
+    take: Take,
     windows: readonly Window[],
   ): readonly Delivery[] {
-    const queues = this.readQueues(subscription.topic);
-    const until = now + invisibleMs;
     const taken: Delivery[] = [];
-    subscription.open = subscription.open.flatMap((one) => {
-      if (taken.length >= countMax || one.until > now) return [one];
-      const { copy, ...delivery } = { ...one, attempt: one.attempt + 1, until };
-      const hasCopy = copy !== undefined && copy.at >= this.expired;
-      if (one.offset < (queues[one.queue]?.first ?? 0) && !hasCopy) return [];
-      taken.push(delivery);
-      return [{ ...one, ...delivery }];
-    });
+    if (take.prefersNew) this.deliverNew(subscription, take, windows, taken);
+    const adopted = retries === undefined || retries.topic === take.topic ? [] : [retries];
+    const lapsed = [subscription, ...adopted].flatMap((holder) =>
+      holder.open
+        .filter((one) => one.until <= take.now && (holder === subscription || one.origin === take.topic))
+        .map((one) => ({ holder, one })),
+    );
+    if (this.format >= 4) {
+      lapsed.sort(({ one: a }, { one: b }) => a.until - b.until || a.queue - b.queue || a.offset - b.offset);
+      lapsed.length = Math.min(lapsed.length, take.countMax);
+    }
+    for (const { holder, one } of lapsed) {
+      if (taken.length >= take.countMax) break;
+      if (taken.includes(one)) continue;
+      const {
+        copy,
+        hasFailed: _,
+        ...delivery
+      } = { ...one, attempt: one.attempt + 1, until: take.now + take.invisibleMs };
+      const queue =
+        this.format >= 4 ? this.queue(holder.topic, one.queue) : this.readQueues(holder.topic)[one.queue];
+      const isGone = one.offset < (queue?.first ?? 0) && (copy === undefined || copy.at < this.expired);
+      holder.open.splice(
+        holder.open.indexOf(one),
+        1,
+        ...(isGone ? [] : [{ ...delivery, ...(copy && { copy }) }]),
+      );
+      if (!isGone) taken.push(delivery);
+    }
+    if (!take.prefersNew) this.deliverNew(subscription, take, windows, taken);
+    return taken;
+  }
+
+  private deliverNew(
+    subscription: Subscription,
+    { countMax, now, invisibleMs, tags, openMax = this.capacity.inFlightMax }: Take,
+    windows: readonly Window[],
+    taken: Delivery[],
+  ): void {
+    const until = now + invisibleMs;
     const { open, next } = subscription;
     let skipsLeft = this.capacity.skippedMax;
     for (const { queue, from, end, marks } of windows) {
       const { id, first, all } = queue;
       let offset = Math.max(first, next[id] ?? 0);
       if (offset < from) continue;
-      for (; taken.length < countMax && open.length < this.capacity.inFlightMax && skipsLeft > 0; offset++) {
+      for (; taken.length < countMax && open.length < openMax && skipsLeft > 0; offset++) {
         const queued = all[offset];
         if (queued === undefined || offset >= end) break;
         const { tag, order } = queued;
@@ -490,18 +597,18 @@ export class StateModel {
       while (next.length < id) next.push(0);
       next[id] = offset;
     }
-    return taken;
   }
 
   /** Acknowledges a delivery or, with `until`, changes its deadline. @returns false for a stale receipt. */
-  private settle({ group, topic, queue, offset, attempt }: Receipt, until: number | undefined): boolean {
+  private settle({ group, topic, queue, offset, attempt, until, hasFailed }: ReceiptChange): boolean {
     const open = this.subscription(group, topic)?.open ?? [];
     const at = open.findIndex(
       (one) => one.queue === queue && one.offset === offset && one.attempt === attempt,
     );
     const one = open[at];
     if (one === undefined) return false;
-    open.splice(at, 1, ...(until === undefined ? [] : [{ ...one, until }]));
+    const { hasFailed: _, ...kept } = one;
+    open.splice(at, 1, ...(until === undefined ? [] : [{ ...kept, until, ...(hasFailed && { hasFailed }) }]));
     return true;
   }
 }

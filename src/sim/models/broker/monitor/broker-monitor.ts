@@ -3,6 +3,7 @@ import { millisecond, second } from "../../../../core/base/units.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { BrokerGroup } from "../../../../core/broker/raft-log.ts";
 import type { BrokerService } from "../../../../core/broker/service.ts";
+import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../../core/io/wire.ts";
 import {
@@ -18,11 +19,13 @@ import { isRemapped, isUnsafe } from "../model/placement.ts";
 import { query } from "../model/queries.ts";
 import { type Expected, forbidden, notServing, outcomeUnknown, success } from "../model/responses.ts";
 import { expectDenial, withinOrigins } from "./access.ts";
+import { AdoptionModel } from "./adoptions.ts";
 import { ClientModel } from "./clients.ts";
 import { ConsumerModel } from "./consumers.ts";
 import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
 import { expectFilterCheck } from "./filters.ts";
 import { type ForwardingModel, forwardedRequests } from "./forwarding.ts";
+import { expectCounts } from "./group-counts.ts";
 import { IndexModel } from "./index-model.ts";
 import { type Expectation, MonitoredLink, type RequestObserver, type ServerModel } from "./link.ts";
 import { type AppendResult, LogTap, type Write } from "./log-tap.ts";
@@ -32,7 +35,7 @@ import { RegistrationModel } from "./registrations.ts";
 import { ReplicaModel } from "./replica.ts";
 import { ReplyModel } from "./replies.ts";
 import { MessageRetentionModel } from "./retention.ts";
-import { expectSendBack, receiptIn } from "./retries.ts";
+import { expectSendBack, problemOfMove, receiptIn } from "./retries.ts";
 import { SendModel } from "./sends.ts";
 import { TimerModel } from "./timers.ts";
 import { offsetsOf, TransactionMonitor } from "./transactions.ts";
@@ -48,7 +51,7 @@ const directoryFormats = {
 export interface MonitorOptions
   extends Pick<
     MonitorContext,
-    "history" | "fail" | "address" | "messaging" | "delayMsMax" | "releaseBytesMax"
+    "history" | "fail" | "address" | "messaging" | "delayMsMax" | "releaseBytesMax" | "unacknowledgedMax"
   > {
   readonly node: string;
   readonly forwarding: ForwardingModel;
@@ -101,6 +104,7 @@ export class BrokerMonitor implements ServerModel {
   private readonly replies: ReplyModel;
   private readonly clients: ClientModel;
   private readonly consumers: ConsumerModel;
+  private readonly adoptions: AdoptionModel;
   private readonly timers: TimerModel;
   private readonly retention: MessageRetentionModel;
   private readonly registrations: RegistrationModel;
@@ -155,6 +159,7 @@ export class BrokerMonitor implements ServerModel {
     this.context = {
       ...options,
       log: this.log,
+      watchers: new Set(),
       state: () => this.replica.model,
       clients: () => this.clients,
       applied: () => this.replica.applied,
@@ -187,6 +192,7 @@ export class BrokerMonitor implements ServerModel {
       this.clients.notified(link, notice),
     );
     this.consumers = new ConsumerModel(this.context, this.requestsToClients);
+    this.adoptions = new AdoptionModel(this.context);
     this.timers = new TimerModel(this.context);
     this.retention = new MessageRetentionModel(this.context);
     this.registrations = new RegistrationModel(this.context, () => ({
@@ -207,6 +213,9 @@ export class BrokerMonitor implements ServerModel {
   /** @returns the state machine to give to the broker's Raft node. */
   attach(service: BrokerService): ReplicaModel {
     const replica = new ReplicaModel(service.state, this.options.history, this.fail, {
+      applied: () => {
+        for (const watcher of this.context.watchers) watcher();
+      },
       enqueued: (topic) => this.expectWakeUp(topic),
       retentionAsked: (starts, needed) => this.retention.asked(starts, needed),
       roleChanged: () => {
@@ -294,6 +303,7 @@ export class BrokerMonitor implements ServerModel {
     for (const part of [...this.links, ...this.pops.values(), this.consumers, this.registrations])
       part.tick();
     this.clients.tick();
+    this.adoptions.tick([...this.pops.values()].flatMap((pops) => pops.pollingGroup ?? []));
     this.transactions.tick();
     this.indexModel.tick();
     // A legacy master's messages expire only once those that wait have been carried forward.
@@ -313,6 +323,12 @@ export class BrokerMonitor implements ServerModel {
     const model = this.pops.get(`${group}/${topic}`) ?? new PopModel(this.context, group, topic);
     this.pops.set(`${group}/${topic}`, model);
     return model;
+  }
+
+  /** The pops for which the broker itself settles a receipt. Those of any topic may have taken a retry. */
+  private popsFor(receipt: Receipt): PopModel {
+    const candidates = receipt.topic === `%RETRY%${receipt.group}` ? [...this.pops.values()] : [];
+    return candidates.find((pops) => pops.awaits(receipt)) ?? this.popsOf(receipt);
   }
 
   /** The broker wakes waiting pops in the next turn. The check follows a turn later. */
@@ -359,7 +375,9 @@ export class BrokerMonitor implements ServerModel {
       case "take":
         return this.popsOf(first.take).proposed(commands);
       case "receipt":
-        return this.popsOf(first.receipt).proposed(commands);
+        return this.popsFor(first.receipt).proposed(commands);
+      case "adoption":
+        return this.adoptions.proposed(first.adoption);
       case "message": {
         if (first.note.carries !== undefined)
           return (
@@ -367,7 +385,9 @@ export class BrokerMonitor implements ServerModel {
             this.retention.copying(commands, this.timers.busy())
           );
         if (first.note.released !== undefined) return this.timers.release(commands);
-        if (first.note.settles !== undefined) return this.popsOf(first.note.settles).proposed(commands);
+        if (first.note.settles !== undefined && first.message.topic.startsWith("%RETRY%"))
+          return commands.map((one) => problemOfMove(this.context, one)).find(Boolean) ?? (() => undefined);
+        if (first.note.settles !== undefined) return this.popsFor(first.note.settles).proposed(commands);
         const expected = [...this.log.deferred]
           .map((write) => write.commands())
           .findLast(([one]) => one?.kind === "message");
@@ -508,6 +528,10 @@ export class BrokerMonitor implements ServerModel {
         return this.replies.expect(link, request);
       case requests.sendMessageBack:
         return expectSendBack(context, fields);
+      case requests.replayDeadLetter:
+        return expectSendBack(context, fields, true);
+      case requests.getGroupCounts:
+        return expectCounts(context, topic);
       case requests.endTransaction:
         return this.transactions.expectEnd(fields);
       case requests.pollTransactionChecks:
@@ -542,6 +566,7 @@ export class BrokerMonitor implements ServerModel {
         const receipt = {
           ...receiptIn(context, fields),
           until: context.nowMs() + Number(fields["invisibleTime"]),
+          ...(fields["retry"] === "true" && context.state().format >= 4 && { hasFailed: true as const }),
         };
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
       }

@@ -1,7 +1,7 @@
 import { second } from "../../../../core/base/units.ts";
 import { aboutSubscription } from "../../../../core/broker/objects.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
-import type { ConsumerOffset } from "../../../../core/broker/state/entries.ts";
+import type { OffsetCommit } from "../../../../core/broker/state/entries.ts";
 import { type LockRequest, lockKeys } from "../describe.ts";
 import { plainTopic } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
@@ -29,7 +29,7 @@ export class ConsumerModel {
   /** The last entry that had been applied when each connection last pulled each queue. */
   private readonly pulledAt = new WeakMap<MonitoredLink, Map<string, number>>();
   /** The commits that wait for their shared entry. */
-  private batch: { readonly offsets: ConsumerOffset[]; readonly write: Write; ticks: number } | undefined;
+  private batch: { readonly offsets: OffsetCommit[]; readonly write: Write; ticks: number } | undefined;
 
   constructor(context: MonitorContext, observers: Map<number, RequestObserver>) {
     this.context = context;
@@ -98,7 +98,9 @@ export class ConsumerModel {
     groups.use([group]);
     if (!groups.admits(group)) return { code: 26 };
     if (code === requests.updateConsumerOffset)
-      return this.isStale(link, fields) && Number(fields["commitOffset"]) > 0 ? success : this.commit(fields);
+      return this.isStale(link, fields) && Number(fields["commitOffset"]) > 0
+        ? success
+        : this.commit(fields, this.isConsumer(link, fields));
     if (code === requests.sendMessageBack)
       return retried !== undefined && settings.retryQueueNums === 0 ? success : undefined;
     const member = context
@@ -107,8 +109,19 @@ export class ConsumerModel {
       .find((one) => one.link === link);
     const isBarred = member?.data?.messageModel === "BROADCASTING" && !settings.consumeBroadcastEnable;
     const isReadable = ((context.state().topics.get(topic)?.permission ?? 4) & 4) !== 0;
-    if (isBarred || !isReadable || !settings.consumeEnable) return forbidden;
+    if (isBarred || !isReadable || !settings.consumeEnable)
+      return { ...forbidden, fields: { paused: "true" } };
     return code === requests.popMessage ? undefined : this.pull(link, fields);
+  }
+
+  private isConsumer(link: MonitoredLink, { consumerGroup = "", topic, queueId }: Fields): boolean {
+    return (
+      this.pulledAt.get(link)?.has(`${consumerGroup}/${topic}/${queueId}`) === true ||
+      this.context
+        .clients()
+        .consumers(consumerGroup)
+        .some((one) => one.link === link)
+    );
   }
 
   /** Whether a connection last pulled a queue of a deleted topic of this name. */
@@ -135,13 +148,13 @@ export class ConsumerModel {
     if (reset !== undefined) {
       const next = offsetFields(state.queue(topic, queue), reset);
       if (Number(queueOffset) !== reset) return { code: 21, fields: next };
-      return this.commit({ ...fields, commitOffset: String(reset) }, { code: 20, fields: next });
+      return this.commit({ ...fields, commitOffset: String(reset) }, false, { code: 20, fields: next });
     }
     const restart = state.committed(group, topic, queue) ?? state.queue(topic, queue).first;
     if (isStale && Number(queueOffset) > restart)
       return { code: 21, fields: offsetFields(state.queue(topic, queue), restart) };
     if (Number(sysFlag) % 2 === 1 && offset >= 0 && offset !== state.committed(group, topic, queue))
-      this.commit(fields);
+      this.commit(fields, true);
     return undefined;
   }
 
@@ -186,6 +199,7 @@ export class ConsumerModel {
 
   private commit(
     { consumerGroup: group = "", topic = "", queueId, commitOffset }: Fields,
+    isConsumer: boolean,
     response: Expected = success,
   ): Expectation {
     const { log, history } = this.context;
@@ -197,16 +211,22 @@ export class ConsumerModel {
     )
       return forbidden;
     if (this.batch === undefined || this.batch.write.isProposed === true) {
-      const offsets: ConsumerOffset[] = [];
+      const offsets: OffsetCommit[] = [];
       this.batch = { offsets, write: { commands: () => [{ kind: "offsets", offsets }] }, ticks: 0 };
       log.deferred.add(this.batch.write);
     }
-    this.batch.offsets.push({ group, topic, queue, offset: Number(commitOffset) });
+    this.batch.offsets.push({
+      group,
+      topic,
+      queue,
+      offset: Number(commitOffset),
+      ...(isConsumer && state.format >= 4 && { isProgress: true }),
+    });
     return afterWrite(this.batch.write, () => response);
   }
 
   /** Describes how an entry of offsets differs from the waiting commits. */
-  explain(offsets: readonly ConsumerOffset[]): string {
+  explain(offsets: readonly OffsetCommit[]): string {
     const waiting = this.batch?.write.isProposed === true ? [] : this.batch?.offsets;
     return difference("offsets", offsets, waiting) ?? "no commit calls for the entry";
   }
@@ -223,6 +243,11 @@ export class ConsumerModel {
     return afterConfirmation(context, [0, 22], () => {
       const [state, queue] = [context.state(), Number(queueId)];
       const [committed, { first, all }] = [state.committed(group, topic, queue), state.queue(topic, queue)];
+      const popped = state.format < 4 ? undefined : state.subscription(group, topic);
+      const next = popped?.next[queue];
+      const open = (popped?.open ?? []).filter((one) => one.queue === queue && one.offset >= first);
+      if (next !== undefined)
+        return offsetResponse(Math.min(Math.max(first, next), ...open.map(({ offset }) => offset)));
       if (committed !== undefined) return offsetResponse(committed);
       const isOld = first > 0 || all.length > context.history.capacity.youngQueueMax;
       return isOld || all.length === 0 || setZeroIfNotFound === "false" ? { code: 22 } : offsetResponse(0);

@@ -19,6 +19,10 @@ export interface MonitorContext {
   readonly delayMsMax: number;
   readonly messaging: MessagingSettings;
   readonly releaseBytesMax: number;
+  /** This broker's `maxUnacknowledgedMessages`. */
+  readonly unacknowledgedMax: number;
+  /** Each is called after every applied entry. */
+  readonly watchers: Set<() => void>;
   /** The model's state after the entries that this broker has applied. */
   state(): StateModel;
   /** The clients that are registered with this broker. */

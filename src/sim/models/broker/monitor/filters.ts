@@ -1,4 +1,4 @@
-import type { Scan } from "../../../../core/broker/state/deliveries.ts";
+import type { Scan } from "../../../../core/broker/state/takes.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
 import {
   countThatFits,
@@ -51,6 +51,10 @@ export interface Pull {
   readonly countMax: number;
   readonly bytesMax: number;
   readonly filter: MessageFilter;
+  /** Whether the pull skips a message because a pop consumer has acknowledged it. */
+  isAcknowledged(offset: number): boolean;
+  /** Where it may stop: after as many unacknowledged messages as it asks for. */
+  readonly limit: number | undefined;
 }
 
 /**
@@ -58,17 +62,21 @@ export interface Pull {
  * @returns undefined if the pull must not stop there: it has passed a limit, or has reached none.
  */
 export function pulledUpTo(
-  { offset, countMax, bytesMax, filter }: Pull,
+  { offset, countMax, bytesMax, filter, isAcknowledged, limit }: Pull,
   queue: Queue,
   { next, end, skippedMax }: { readonly next: number; readonly end: number; readonly skippedMax: number },
   hasFailed: (message: Message) => boolean,
 ): readonly Message[] | undefined {
   if (!(next >= offset && next <= queue.all.length)) return undefined;
-  const passed = queue.all.slice(offset, next).map(({ message }) => message);
+  const passed = queue.all
+    .slice(offset, next)
+    .map(({ message }) => message)
+    .filter(({ queueOffset }) => !isAcknowledged(queueOffset));
   const messages = passed.filter((message) => selects(filter, message));
   if (messages.length > countMax || countThatFits(messages, bytesMax) < messages.length) return undefined;
   const stop = queue.all[next]?.message;
-  if (next >= end || stop === undefined || messages.length === countMax) return messages;
+  if (isAcknowledged(next)) return undefined;
+  if (next >= end || next === limit || stop === undefined || messages.length === countMax) return messages;
   // A message whose tag matches only by its hash has to be read too.
   const isRead = (message: Message): boolean =>
     Array.isArray(filter)

@@ -1,12 +1,8 @@
 import { millisecond } from "../../../../core/base/units.ts";
 import { aboutSubscription } from "../../../../core/broker/objects.ts";
-import {
-  countAccepted,
-  type Delivery,
-  type Receipt,
-  type Scan,
-  type Take,
-} from "../../../../core/broker/state/deliveries.ts";
+import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
+import type { Delivery } from "../../../../core/broker/state/open-deliveries.ts";
+import { countAccepted, type Scan, type Take } from "../../../../core/broker/state/takes.ts";
 import { mayRead, rightsByAccount } from "../model/access.ts";
 import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
@@ -34,12 +30,14 @@ import { invalidFilter, skipsAsFiltered } from "./filters.ts";
 import { settingsOf } from "./groups.ts";
 import type { Expectation } from "./link.ts";
 import type { AppendResult } from "./log-tap.ts";
-import { copyCommand } from "./retries.ts";
+import { copyCommand, retryQueues } from "./retries.ts";
 
 interface Pop {
   readonly countMax: number;
   readonly invisibleMs: number;
   readonly filter: MessageFilter;
+  /** Its `maxReconsumeTimes`. */
+  readonly retriesMax: number | undefined;
   /** Whether its poll time lasts, and its broker has not stepped down. */
   isPolling(): boolean;
   /** Whether its account may not read a message. */
@@ -64,10 +62,9 @@ interface Grant {
   readonly batch: readonly string[];
   readonly failures: number;
   readonly receiptBase: number;
+  /** It was taken for one of these. */
+  readonly pops: readonly Pop[];
 }
-
-const receiptText = ({ queue, offset, attempt }: Omit<Receipt, "group" | "topic">): string =>
-  `${queue}:${offset}:${attempt}`;
 
 /** The model of one broker's pop requests for one consumer group and topic. */
 export class PopModel {
@@ -84,6 +81,8 @@ export class PopModel {
   private hasOverflowed = false;
   /** For each queue with messages to deliver, how many takes in a row began with another. */
   private readonly passedOver: number[] = [];
+  /** Whether the last take had new messages, and left no space for them. */
+  private hasStarved = false;
   private appends = 0;
   private appendsInFlight = 0;
   private readonly takesInFlight = new Set<Take>();
@@ -94,6 +93,24 @@ export class PopModel {
     this.context = context;
     this.group = group;
     this.topic = topic;
+  }
+
+  private receiptText({ topic, queue, offset, attempt }: Receipt): string {
+    return `${topic === this.topic ? queue : retryQueues + queue}:${offset}:${attempt}`;
+  }
+
+  /** Whether this broker has taken a message of the group's retry topic for these pops, and not delivered it. */
+  awaits(receipt: Receipt): boolean {
+    const text = this.receiptText(receipt);
+    return receipt.group === this.group && (this.grants.has(text) || this.surplus.has(text));
+  }
+
+  /** The group, if one of these pops is waiting for a message. */
+  get pollingGroup(): string | undefined {
+    const isPolling = [...this.pops].some(
+      (pop) => !pop.hasAppended && !pop.isWithdrawn && pop.ticksLeft === undefined && pop.isPolling(),
+    );
+    return isPolling && this.topic !== `%RETRY%${this.group}` ? this.group : undefined;
   }
 
   steppedDown(): void {
@@ -119,7 +136,9 @@ export class PopModel {
     const { context, group, topic, takesInFlight } = this;
     if (takesInFlight.size > 0 && (filter !== "all" || this.hasExpiredHolder())) return false;
     const claimed = [...takesInFlight].reduce((sum, { countMax }) => sum + countMax, 0);
-    return context.state().canDeliverMore(claimed, { group, topic, now: context.nowMs() });
+    return context
+      .state()
+      .canDeliverMore(claimed, { group, topic, now: context.nowMs(), openMax: context.unacknowledgedMax });
   }
 
   private hasExpiredHolder(): boolean {
@@ -176,10 +195,11 @@ export class PopModel {
     const isPolling = (): boolean => context.monotonic() < deadline && context.stepDowns() === stepDowns;
     const rights = rightsByAccount.get(AccessKey);
     const pop: Pop = {
-      isDenied: (message) => rights !== undefined && !mayRead(rights, message),
+      isDenied: (message) => rights !== undefined && !mayRead(rights, { ...message, topic }),
       countMax,
       invisibleMs: Number(invisibleTime),
       filter,
+      retriesMax: Number(fields["maxReconsumeTimes"]) >= 0 ? Number(fields["maxReconsumeTimes"]) : undefined,
       isPolling,
       failures: [],
       hasAppended: false,
@@ -217,8 +237,8 @@ export class PopModel {
     };
   }
 
-  private get attemptsMax(): number {
-    return settingsOf(this.context, this.group).retryMaxTimes + 1;
+  private attemptsMaxOf({ retriesMax }: Pop): number {
+    return (retriesMax ?? settingsOf(this.context, this.group).retryMaxTimes) + 1;
   }
 
   /** Of two grants of a receipt, makes the one for this pop the current one. */
@@ -245,7 +265,7 @@ export class PopModel {
       .map((receipt) => receipt.replace(/:(\d+):/, (_, offset) => `:${offset % receiptRange}:`));
     for (const receipt of receipts) this.preferGrant(receipt, pop.invisibleMs);
     const batch = this.grants.get(receipts[0] ?? "")?.batch ?? [];
-    const base = this.grants.get(receipts[0] ?? "")?.receiptBase ?? 0;
+    const bases = new Map(receipts.map((receipt) => [receipt, this.grants.get(receipt)?.receiptBase ?? 0]));
     const messages: Message[] = [];
     for (const receipt of receipts) {
       const { message, invisibleMs } = this.grants.get(receipt) ?? {};
@@ -257,12 +277,13 @@ export class PopModel {
       if (pop.isDenied(message)) return `${receipt} came from a topic that the account may not read`;
       if (!selects(pop.filter, message)) return `${receipt} does not match the filter`;
       if (
-        Number(receipt.split(":")[2]) > this.attemptsMax &&
+        Number(receipt.split(":")[2]) > this.attemptsMaxOf(pop) &&
         !isLate &&
+        this.topic !== `%DLQ%${this.group}` &&
         this.context.state().admitsTopic(`%DLQ%${this.group}`)
       )
         return `${receipt} should be a dead letter`;
-      messages.push(message);
+      messages.push({ ...message, topic: this.topic });
     }
     if (messages.length > pop.countMax)
       return `there are ${messages.length} messages, but at most ${pop.countMax} were requested`;
@@ -280,8 +301,10 @@ export class PopModel {
     if (withheld !== undefined) return `${withheld} was taken, but is neither delivered nor given back`;
     const inOrder = batch
       .filter((receipt) => receipts.includes(receipt))
-      .join(" ")
-      .replace(/:(\d+):/g, (_, offset) => `:${base + Number(offset)}:`);
+      .map((receipt) =>
+        receipt.replace(/:(\d+):/, (_, offset) => `:${(bases.get(receipt) ?? 0) + Number(offset)}:`),
+      )
+      .join(" ");
     return mismatch(response, { code: 0, fields: { receipts: inOrder }, messages });
   }
 
@@ -294,7 +317,7 @@ export class PopModel {
     const receipts = commands.flatMap((one) => (one.kind === "receipt" ? [one.receipt] : []));
     const [receipt] = receipts;
     if (receipt === undefined) return "no request calls for the entry";
-    const text = receiptText(receipt);
+    const text = this.receiptText(receipt);
     const grant = this.grants.get(text);
     // A grant from before a reset may remain, if its message could not be read.
     const isClaim = this.surplus.has(text) && (receipt.until ?? 0) > this.context.nowMs();
@@ -317,10 +340,10 @@ export class PopModel {
   }
 
   private deadLetter(command: Command, settles: Receipt): (() => void) | string {
-    const text = receiptText(settles);
-    const message = this.grants.get(text)?.message;
+    const text = this.receiptText(settles);
+    const { message, pops = [] } = this.grants.get(text) ?? {};
     this.endGrant(text);
-    if (message === undefined || settles.attempt <= this.attemptsMax)
+    if (message === undefined || pops.every((pop) => settles.attempt <= this.attemptsMaxOf(pop)))
       return `${text} becomes a dead letter, but is not out of attempts`;
     const expected = copyCommand(this.context, message, `%DLQ%${this.group}`, { settles });
     return difference("dead letter", command, expected) ?? (() => undefined);
@@ -343,6 +366,9 @@ export class PopModel {
       return `no pending pop calls for ${JSON.stringify(take)}`;
     const starved = take.scans && this.starvedQueue(take.scans);
     if (starved !== undefined) return `queue ${starved} has a backlog, but no take begins with it`;
+    if (take.openMax !== (this.context.state().format < 4 ? undefined : this.context.unacknowledgedMax))
+      return "the take does not carry the limit of this broker";
+    if (this.isStarvedByRetries(take)) return "two takes in a row go to retries, while new messages wait";
     if (this.isRedundant(take)) return "the take can deliver only what a take in flight delivers";
     if (this.takesInFlight.size === 0 && take.scans && countAccepted(take.scans) <= take.countMax)
       this.exhaustiveTake = take;
@@ -352,15 +378,34 @@ export class PopModel {
       if (this.exhaustiveTake === take) this.exhaustiveTake = undefined;
       if (!("stored" in result)) return;
       if (result.stored[0]?.isReported === true)
-        this.grant(result.stored[0].outcome as readonly Delivery[], take.invisibleMs);
+        this.grant(
+          (result.stored[0].outcome as readonly Delivery[]).map((one) => ({
+            ...one,
+            group: take.group,
+            topic: one.origin === undefined ? take.topic : `%RETRY%${take.group}`,
+          })),
+          take.invisibleMs,
+          pops,
+        );
       else for (const { failures } of pops) failures.push(outcomeUnknown);
     });
+  }
+
+  private isStarvedByRetries({ now, countMax, prefersNew, openMax, scans = [] }: Take): boolean {
+    const lapsed = this.context
+      .state()
+      .repeatable(this.group, this.topic)
+      .filter(({ until }) => until <= now);
+    const wasStarved = this.hasStarved;
+    this.hasStarved =
+      openMax !== undefined && !prefersNew && lapsed.length >= countMax && countAccepted(scans) > 0;
+    return wasStarved && this.hasStarved;
   }
 
   /** With many waiting pops, such takes would multiply the entries that each message costs. */
   private isRedundant({ scans = [], now }: Take): boolean {
     const covered = this.exhaustiveTake?.scans?.map((scan) => JSON.stringify(scan));
-    const open = this.context.state().subscription(this.group, this.topic)?.open ?? [];
+    const open = this.context.state().repeatable(this.group, this.topic);
     return (
       covered !== undefined &&
       scans.every((scan) => covered.includes(JSON.stringify(scan))) &&
@@ -374,7 +419,10 @@ export class PopModel {
     const queues = context.state().readQueues(topic);
     for (const { id } of first === undefined || context.hasIndexGap() ? [] : queues) {
       const isWaiting =
-        id !== first?.queue && context.state().canDeliverMore(0, { group, topic, now: 0, only: id });
+        id !== first?.queue &&
+        context
+          .state()
+          .canDeliverMore(0, { group, topic, now: 0, only: id, openMax: context.unacknowledgedMax });
       passedOver[id] = isWaiting ? (passedOver[id] ?? 0) + 1 : 0;
       if (passedOver[id] > 3 * queues.length + 6) return id;
     }
@@ -388,15 +436,16 @@ export class PopModel {
     const pops = [...this.pops].filter(
       (pop) => !pop.isGone && pop.invisibleMs === invisibleMs && pop.countMax >= receipts.length,
     );
-    if (pops.length === 0 || !receipts.every((one) => this.surplus.delete(receiptText(one))))
+    if (pops.length === 0 || !receipts.every((one) => this.surplus.delete(this.receiptText(one))))
       return `no request calls for ${JSON.stringify(receipts[0])}`;
     return this.track(pops, (result) => {
       if ("stored" in result)
         this.grant(
           receipts.filter((_, at) => result.stored[at]?.isReported && result.stored[at].outcome),
           invisibleMs,
+          pops,
         );
-      else if (this.context.isServing()) for (const one of receipts) this.surplus.add(receiptText(one));
+      else if (this.context.isServing()) for (const one of receipts) this.surplus.add(this.receiptText(one));
     });
   }
 
@@ -415,19 +464,20 @@ export class PopModel {
     };
   }
 
-  private grant(deliveries: readonly Omit<Delivery, "until">[], invisibleMs: number): void {
+  private grant(receipts: readonly Receipt[], invisibleMs: number, pops: readonly Pop[]): void {
     const { context } = this;
-    const batch = deliveries.map(receiptText);
-    for (const one of deliveries) {
-      const message = context.state().poppable({ ...one, group: this.group, topic: this.topic })?.message;
-      const receiptBase = context.state().receiptBase(this.topic);
-      const earlier = this.grants.get(receiptText(one));
-      if (earlier !== undefined) this.earlierGrants.set(receiptText(one), earlier);
-      this.grants.set(receiptText(one), {
+    const batch = receipts.map((one) => this.receiptText(one));
+    for (const one of receipts) {
+      const message = context.state().poppable(one)?.message;
+      const receiptBase = context.state().receiptBase(one.topic);
+      const earlier = this.grants.get(this.receiptText(one));
+      if (earlier !== undefined) this.earlierGrants.set(this.receiptText(one), earlier);
+      this.grants.set(this.receiptText(one), {
         message,
         invisibleMs,
         batch,
         receiptBase,
+        pops,
         failures: context.log.failures,
       });
     }

@@ -37,9 +37,10 @@ export function checkGenuine(
   asSent: (message: Message) => Message = forRemoting,
 ): string | undefined {
   const received = readMessages(body);
-  const stored = received.map(({ commitLogOffset, queueOffset }) => {
+  // A pull counts the attempts of pop consumers.
+  const stored = received.map(({ commitLogOffset, queueOffset, reconsumed }) => {
     const message = history.messages.get(commitLogOffset);
-    return message && asSent({ ...message, queueOffset });
+    return message && asSent({ ...message, queueOffset, ...(asSent !== forRemoting && { reconsumed }) });
   });
   return difference("messages", received, stored);
 }
@@ -76,9 +77,36 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
     });
   const waits = offset === end;
   if (waits && (flags & 2) === 0) return { code: 19, fields: offsetFields(arrived, offset) };
+  const countMax = bounded(fields["maxMsgNums"], 32, 1_024);
+  const group = fields["consumerGroup"] ?? "";
+  const isBroadcast = clients
+    .consumers(group)
+    .some((one) => one.link === link && one.data?.messageModel === "BROADCASTING");
+  /** A pull that starts at an unacknowledged message gets no acknowledged one. */
+  const owedNow = () => {
+    const popped =
+      context.state().format < 4 || isBroadcast ? undefined : context.state().subscription(group, topic);
+    const later = (popped?.open ?? [])
+      .filter((one) => one.queue === id && one.offset >= offset)
+      .sort((a, b) => a.offset - b.offset);
+    const open = later[0]?.offset === offset ? later : [];
+    const attemptAt = (at: number) => open.find((one) => one.offset === at)?.attempt;
+    const next = open.length > 0 ? (popped?.next[id] ?? 0) : 0;
+    return {
+      attemptAt,
+      isAcknowledged: (at: number) => at < next && attemptAt(at) === undefined,
+      limit: open[countMax]?.offset,
+    };
+  };
+  /** The broker looks once, at some time before it responds. */
+  const owedSince = [owedNow()];
+  const noteOwed = (): void => {
+    if (context.state().subscription(group, topic) !== undefined) owedSince.push(owedNow());
+  };
+  const watchers = context.watchers.add(noteOwed);
   const pull = {
     offset,
-    countMax: bounded(fields["maxMsgNums"], 32, 1_024),
+    countMax,
     bytesMax: bounded(fields["maxMsgBytes"], 262_144, 4 * mebibyte),
   };
   const waitMs = Math.max(0, Math.min(60_000, Number(fields["suspendTimeoutMillis"]) || 15_000));
@@ -89,7 +117,12 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
     context.log.failures,
   ];
   const hasFailed = ({ commitLogOffset }: Message) => context.log.hasFailedSince(failures, commitLogOffset);
-  const checkWith = (filter: MessageFilter, response: Frame, isLate: boolean): string | undefined => {
+  const checkWith = (
+    filter: MessageFilter,
+    owed: ReturnType<typeof owedNow>,
+    response: Frame,
+    isLate: boolean,
+  ): string | undefined => {
     const queue = current();
     if (context.log.isIndexFailure(failures, response)) return undefined;
     if (waits && context.stepDowns() > stepDowns && response.code === notServing.code) return undefined;
@@ -110,8 +143,13 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
     // The index may have the first messages, and lack later ones.
     const least = waits || context.hasIndexGap() ? offset + 1 : end;
     const { skippedMax } = context.history.capacity;
-    const messages = pulledUpTo({ ...pull, filter }, queue, { next, end: least, skippedMax }, hasFailed)?.map(
-      asPulled,
+    const messages = pulledUpTo(
+      { ...pull, ...owed, filter },
+      queue,
+      { next, end: least, skippedMax },
+      hasFailed,
+    )?.map((message) =>
+      asPulled({ ...message, reconsumed: owed.attemptAt(message.queueOffset) ?? message.reconsumed }),
     );
     if (messages === undefined) return `the pull stops before ${next}, which is not where it reaches a limit`;
     if (messages.length > 0) return mismatch(response, { code: 0, fields: fieldsOf(next), messages });
@@ -124,10 +162,14 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
   };
   clients.observers.add(observe);
   return {
-    abandoned: () => void clients.observers.delete(observe),
+    abandoned: () => {
+      watchers.delete(noteOwed);
+      clients.observers.delete(observe);
+    },
     check: (response, isLate) => {
       clients.current();
       observe();
+      watchers.delete(noteOwed);
       clients.observers.delete(observe);
       if (candidates.some((candidate) => "code" in candidate && candidate.code === response.code))
         return undefined;
@@ -135,7 +177,9 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
       if (filters.length === 0 && candidates.length > 0 && response.code === 0)
         return "no subscription applies any more";
       const problems = (filters.length > 0 ? filters : [selected]).map(({ filter }) =>
-        checkWith(filter, response, isLate),
+        owedSince.some((owed) => checkWith(filter, owed, response, isLate) === undefined)
+          ? undefined
+          : checkWith(filter, owedNow(), response, isLate),
       );
       return problems.includes(undefined) ? undefined : problems[0];
     },

@@ -59,6 +59,7 @@ export interface History {
 
 /** Is called after the broker's state machine has handled the event. */
 export interface ReplicaObserver {
+  applied(): void;
   enqueued(topic: string): void;
   roleChanged(): void;
   /** Receives commit log offsets. */
@@ -105,7 +106,11 @@ function viewOfModel(model: StateModel): View {
     view[aboutQueue(queue.topic, queue.id)] = extent;
   }
   for (const { group, topic, next, open } of model.subscriptions.values())
-    if (model.topics.has(topic)) view[aboutSubscription(group, topic)] = { next, open };
+    if (model.topics.has(topic))
+      view[aboutSubscription(group, topic)] = {
+        next,
+        open: open.toSorted((a, b) => a.queue - b.queue || a.offset - b.offset),
+      };
   addOffsets(view, model.offsets.values());
   // The resets that a deleted topic leaves have no offsets, and show in the responses to pulls.
   addOffsets(
@@ -192,6 +197,7 @@ export class ReplicaModel implements Application {
     this.applied = index;
     const bytes = this.state.apply(entry);
     this.checkOutcome("broker-state", index, bytes);
+    this.observer.applied();
     if (
       command.kind === "message" &&
       (command.note.due ?? command.note.half ?? command.note.carries) === undefined &&

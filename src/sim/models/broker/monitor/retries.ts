@@ -1,22 +1,42 @@
 import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
 import type { MessageNote } from "../../../../core/broker/state/entries.ts";
 import { codeName } from "../describe.ts";
+import { mayRead, rightsByAccount } from "../model/access.ts";
 import { type Command, messageCommand, plainTopic } from "../model/commands.ts";
 import { levelMs } from "../model/delays.ts";
+import { difference } from "../model/difference.ts";
 import type { Fields } from "../model/frames.ts";
 import { type Message, messageIdOf, withProperties } from "../model/messages.ts";
-import { type Expected, forbidden, mismatch, notServing, staleReceipt, success } from "../model/responses.ts";
+import {
+  type Expected,
+  forbidden,
+  mismatch,
+  noTopic,
+  notServing,
+  staleReceipt,
+  success,
+} from "../model/responses.ts";
 import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
 import { settingsOf } from "./groups.ts";
-import type { Pending } from "./link.ts";
+import type { Expectation } from "./link.ts";
 import type { Write } from "./log-tap.ts";
+
+/** Where the queues of the retry topic begin in a receipt. */
+export const retryQueues = 70_000;
 
 export function receiptIn(
   context: MonitorContext,
   { consumerGroup: group = "", topic = "", extraInfo = "" }: Fields,
 ): Receipt {
   const [queue = 0, offset = 0, attempt = 0] = extraInfo.split(":").map(Number);
-  return { group, topic, queue, offset: offset - context.state().receiptBase(topic), attempt };
+  const holder = queue < retryQueues ? topic : `%RETRY%${group}`;
+  return {
+    group,
+    topic: holder,
+    queue: queue % retryQueues,
+    offset: offset - context.state().receiptBase(holder),
+    attempt,
+  };
 }
 
 /** The entry that copies a message to a retry or dead-letter topic. */
@@ -25,6 +45,7 @@ export function copyCommand(
   message: Message,
   topic: string,
   note: MessageNote,
+  reconsumed: number = message.reconsumed + 1,
 ): Command {
   const { DELAY: _, ...kept } = message.properties;
   const origin = {
@@ -40,7 +61,7 @@ export function copyCommand(
     }),
     topic,
     queue: note.due === undefined ? 0 : message.commitLogOffset % Math.min(readQueues, writeQueues),
-    reconsumed: message.reconsumed + 1,
+    reconsumed,
   };
   return messageCommand(
     { ...copy, storedAt: context.nowMs(), storeHost: context.address },
@@ -48,10 +69,50 @@ export function copyCommand(
   );
 }
 
-/** A consumer sends a message back: by its commit log offset or, to the dead-letter queue, by its receipt. */
-export function expectSendBack(context: MonitorContext, fields: Fields): Pending {
+/** A popped message that has expired from its queue moves to the retry topic. @returns why it should not. */
+export function problemOfMove(context: MonitorContext, command: Command): string | undefined {
+  const settles = command.kind === "message" ? command.note.settles : undefined;
+  const { first, all } = context.state().queue(settles?.topic ?? "", settles?.queue ?? 0);
+  if (settles === undefined) return "another entry is among the moved messages";
+  const message = all[settles.offset]?.message;
+  // The entry has no effect if the topic was deleted during the read.
+  if (message === undefined) return undefined;
+  if (settles.offset >= first) return "a message moves to the retry topic, although its queue has it";
+  return difference(
+    "retry",
+    command,
+    copyCommand(context, message, `%RETRY%${settles.group}`, { settles }, settles.attempt),
+  );
+}
+
+function replayOf(
+  context: MonitorContext,
+  { AccessKey = "" }: Fields,
+  message: Message,
+  settles: Receipt,
+): Command | Expected {
+  const [origin, rights, topic] = [
+    message.properties["RETRY_TOPIC"],
+    rightsByAccount.get(AccessKey),
+    `%RETRY%${settles.group}`,
+  ];
+  if (rights !== undefined && !mayRead(rights, message)) return forbidden;
+  if (origin === undefined) return { code: 13 };
+  if (!context.state().topics.has(origin)) return noTopic;
+  return context.state().admitsTopic(topic)
+    ? copyCommand(context, message, topic, { settles }, 0)
+    : forbidden;
+}
+
+/**
+ * A consumer sends a message back: by its commit log offset or, to the dead-letter queue, by its receipt.
+ * @param isReplay it sends a dead letter back to its group instead.
+ */
+export function expectSendBack(context: MonitorContext, fields: Fields, isReplay = false): Expectation {
   const { log, history } = context;
   const receipt = fields["extraInfo"] === undefined ? undefined : receiptIn(context, fields);
+  if (isReplay && context.state().format < 4) return notServing;
+  if (isReplay && receipt?.topic !== `%DLQ%${receipt?.group}`) return { code: 13 };
   const commitLogOffset =
     receipt === undefined
       ? Number(fields["offset"])
@@ -63,6 +124,7 @@ export function expectSendBack(context: MonitorContext, fields: Fields): Pending
   const plan = (): Command | Expected => {
     const [state, message] = [context.state(), history.messages.get(commitLogOffset)];
     if (message === undefined) return missing;
+    if (isReplay && receipt !== undefined) return replayOf(context, fields, message, receipt);
     if (receipt === undefined && (message.sysFlag & 0xc) === 4) return { code: 1 };
     const level = Number(fields["delayLevel"] ?? 0);
     const { retryQueueNums } = settingsOf(context, fields["group"] ?? "");
@@ -92,7 +154,11 @@ export function expectSendBack(context: MonitorContext, fields: Fields): Pending
       if (log.hasFailedSince(failures, commitLogOffset) && mismatch(response, missing) === undefined)
         return undefined;
       if (log.isIndexFailure(failures, response)) return undefined;
-      if (isLate && [notServing.code, forbidden.code].includes(response.code)) return undefined;
+      if (
+        isLate &&
+        [notServing.code, forbidden.code, ...(isReplay ? [noTopic.code] : [])].includes(response.code)
+      )
+        return undefined;
       const planned = plan();
       return "kind" in planned
         ? `code ${codeName(response.code)} was sent, but the message was not copied`

@@ -2,6 +2,7 @@ import type { Task } from "../../../../core/base/task.ts";
 import { millisecond } from "../../../../core/base/units.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { Fields } from "../model/frames.ts";
+import { readMessages } from "../model/messages.ts";
 import type { BrokerClient } from "./client.ts";
 import { anyFilter, bulkTopic, mainTopic, passingTopics, quietTopic } from "./names.ts";
 
@@ -19,6 +20,9 @@ export class PopConsumer {
     client.repeat(200, () => this.consume("pop-a", mainTopic, dice.pick([1, 4, 8, 100, undefined])));
     client.repeat(400, () => this.consume("a", dice.pick([mainTopic, quietTopic, ...passingTopics]), 3));
     client.repeat(700, () => this.consume("pop-a", bulkTopic, dice.pick([2, 32])));
+    client.repeat(900, () => this.pullInstead(dice.pick([mainTopic, mainTopic, bulkTopic, "%RETRY%pop-a"])));
+    client.repeat(1_500, () => this.consume("pop-a", "%DLQ%pop-a", 2));
+    client.repeat(1_500, () => this.count());
     client.repeat(8_000, () => this.failRepeatedly());
   }
 
@@ -35,6 +39,7 @@ export class PopConsumer {
       pollTime: dice.oneIn(5) ? undefined : client.spanMs(700),
       exp: filter?.subString,
       expType: filter?.expressionType,
+      maxReconsumeTimes: dice.oneIn(8) ? dice.pick([-1, 0, 1, 30]) : undefined,
     };
     const withdrawable = dice.oneIn(8) && {
       popId: String(dice.below(2 ** 30)),
@@ -63,16 +68,53 @@ export class PopConsumer {
     for (let steps = dice.pick([0, 1, 1, 1, 1, 1, 1, 2]); steps > 0; steps--) {
       const invisibleTime = dice.pick([0, client.spanMs(1_500)]);
       if (dice.oneIn(5)) {
-        const change = { code: requests.changeInvisibleTime, fields: { ...receipt, invisibleTime } };
+        const change = {
+          code: requests.changeInvisibleTime,
+          fields: { ...receipt, invisibleTime, retry: dice.pick([undefined, "true"]) },
+        };
         // A repetition in the same millisecond sets the deadline that the message already has.
         if (invisibleTime % 2 === 1) client.fork(client.send(change));
         yield* client.send(change);
-      } else
+      } else if (dice.oneIn(receipt["topic"] === "%DLQ%pop-a" ? 2 : 200))
+        yield* client.send({ code: requests.replayDeadLetter, fields: receipt });
+      else
         yield* client.send({
           code: dice.oneIn(12) ? requests.sendMessageBack : requests.ackMessage,
           fields: receipt,
         });
     }
+  }
+
+  /** Continues the group's work on one queue as a remoting consumer, which sends some messages back. */
+  private *pullInstead(topic: string): Task<void> {
+    const { client } = this;
+    const { dice } = client;
+    const queue = { consumerGroup: "pop-a", topic, queueId: topic === mainTopic ? dice.below(4) : 0 };
+    const start = (yield* client.send({ code: requests.queryConsumerOffset, fields: queue })).fields[
+      "offset"
+    ];
+    if (start === undefined) return;
+    const pull = {
+      ...queue,
+      queueOffset: start,
+      maxMsgNums: dice.pick([1, 2, 32]),
+      sysFlag: 4,
+      subscription: "*",
+    };
+    const { fields, body } = yield* client.send({ code: requests.pullMessage, fields: pull });
+    for (const { commitLogOffset: offset } of readMessages(body).slice(0, dice.below(4)))
+      yield* client.send({
+        code: requests.sendMessageBack,
+        fields: { group: "pop-a", offset, delayLevel: 1 },
+      });
+    const commitOffset = fields["nextBeginOffset"];
+    if (commitOffset !== undefined && !dice.oneIn(3))
+      yield* client.send({ code: requests.updateConsumerOffset, fields: { ...queue, commitOffset } });
+  }
+
+  private *count(): Task<void> {
+    const topic = this.client.dice.pick([mainTopic, mainTopic, bulkTopic, ...passingTopics]);
+    yield* this.client.send({ code: requests.getGroupCounts, fields: { topic } });
   }
 
   /** Never acknowledges, until a message is out of attempts. */

@@ -1,0 +1,151 @@
+import { SortedList } from "../../base/sorted-list.ts";
+
+/** A message that a consumer group has not acknowledged. It is invisible to consumers until a deadline. */
+export interface Delivery {
+  readonly queue: number;
+  readonly offset: number;
+  /** The deliveries so far. Only the latest attempt counts: an older receipt acknowledges nothing. */
+  readonly attempt: number;
+  /** Milliseconds since the Unix epoch. */
+  readonly until: number;
+  /** The hash of its message group; omitted if it has none. */
+  readonly order?: number;
+  readonly copy?: DeliveryCopy;
+  /** From format 4: its consumer has given it up, so it waits for a retry. */
+  readonly hasFailed?: true;
+  /** From format 4, for a message in the group's retry topic: the topic whose pops deliver it. */
+  readonly origin?: string;
+}
+
+/** Keeps an unacknowledged message available to its consumer group after it has expired from its queue. */
+export interface DeliveryCopy {
+  /** The commit log offsets of the message and of the copy. */
+  readonly id: number;
+  readonly at: number;
+  /** The deadline, if it had passed when the copy was made. Unless a consumer takes the message, this copy is the last. */
+  readonly lapsedAt?: number;
+}
+
+export type Place = Pick<Delivery, "queue" | "offset">;
+
+const byPlace = (a: Place, b: Place): number => a.queue - b.queue || a.offset - b.offset;
+export const byDeadline = (a: Delivery, b: Delivery): number => a.until - b.until || byPlace(a, b);
+const heldKey = ({ queue, order }: Pick<Delivery, "queue" | "order">): string => `${queue}:${order}`;
+const before =
+  (place: Place) =>
+  (other: Place): boolean =>
+    byPlace(other, place) < 0;
+
+/** Deliveries by their deadlines. */
+export interface Deadlines {
+  readonly leased: SortedList<Delivery>;
+  readonly failed: SortedList<Delivery>;
+}
+
+/** From this share of the deliveries on, one pass removes them faster. */
+const bulkShare = 1 / 32;
+
+/**
+ * The index of a consumer group's open deliveries on one topic. It is derived from the replicated state, and only
+ * `Deliveries` changes it.
+ */
+export class OpenDeliveries {
+  private readonly all = new SortedList<Delivery>(byPlace);
+  /** Each delivery is in one list of the entry for its origin. No entry is empty. */
+  private readonly byOrigin = new Map<string | undefined, Deadlines>();
+  /** Message groups with an open delivery. Their next message must wait. */
+  private readonly held = new Set<string>();
+
+  get size(): number {
+    return this.all.size;
+  }
+
+  get heldCount(): number {
+    return this.held.size;
+  }
+
+  /** By queue and offset. */
+  values(): Iterable<Delivery> {
+    return this.all.from();
+  }
+
+  /** The first delivery from a place on, in this or a later queue. */
+  first(place: Place): Delivery | undefined {
+    return this.all.first(before(place));
+  }
+
+  get(place: Place): Delivery | undefined {
+    const found = this.first(place);
+    return found !== undefined && byPlace(found, place) === 0 ? found : undefined;
+  }
+
+  /** The deliveries of one queue, from an offset on. */
+  *from(queue: number, offset: number): Generator<Delivery, undefined> {
+    for (const delivery of this.all.from(before({ queue, offset }))) {
+      if (delivery.queue !== queue) return;
+      yield delivery;
+    }
+  }
+
+  isHeld(queue: number, order: number): boolean {
+    return this.held.has(heldKey({ queue, order }));
+  }
+
+  deadlinesOf(origin: string | undefined): Deadlines | undefined {
+    return this.byOrigin.get(origin);
+  }
+
+  origins(): Iterable<string | undefined> {
+    return this.byOrigin.keys();
+  }
+
+  add(delivery: Delivery): void {
+    this.link(delivery);
+    if (delivery.order !== undefined) this.held.add(heldKey(delivery));
+  }
+
+  /** Both must have the same place and message group. */
+  replace(old: Delivery, delivery: Delivery): void {
+    this.unlink(old);
+    this.link(delivery);
+  }
+
+  delete(delivery: Delivery): void {
+    this.unlink(delivery);
+    if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
+  }
+
+  private link(delivery: Delivery): void {
+    const deadlines = this.byOrigin.get(delivery.origin) ?? {
+      leased: new SortedList(byDeadline),
+      failed: new SortedList(byDeadline),
+    };
+    this.byOrigin.set(delivery.origin, deadlines);
+    (delivery.hasFailed ? deadlines.failed : deadlines.leased).add(delivery);
+    this.all.add(delivery);
+  }
+
+  private unlink(delivery: Delivery): void {
+    const { leased, failed } = this.byOrigin.get(delivery.origin) as Deadlines;
+    (delivery.hasFailed ? failed : leased).delete(delivery);
+    if (leased.size + failed.size === 0) this.byOrigin.delete(delivery.origin);
+    this.all.delete(delivery);
+  }
+
+  /** @param deliveries all those of one queue between two offsets, in order. */
+  deleteRange(deliveries: readonly Delivery[]): void {
+    const [first, last] = [deliveries[0], deliveries.at(-1)];
+    if (first === undefined || last === undefined || deliveries.length < this.size * bulkShare) {
+      for (const delivery of deliveries) this.delete(delivery);
+      return;
+    }
+    const isDeleted = ({ queue, offset }: Delivery): boolean =>
+      queue === first.queue && offset >= first.offset && offset <= last.offset;
+    for (const [origin, { leased, failed }] of this.byOrigin) {
+      for (const list of [leased, failed]) list.deleteAll(isDeleted);
+      if (leased.size + failed.size === 0) this.byOrigin.delete(origin);
+    }
+    this.all.deleteAll(isDeleted);
+    for (const delivery of deliveries) if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
+  }
+}
