@@ -4,6 +4,7 @@ import { type FaultCode, LogError } from "../base/errors.ts";
 import { type Done, type Task, wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
+import { noOutcome } from "../commitlog/application.ts";
 import { commandsMax } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
 import { responseCodes } from "./protocol/codes.ts";
@@ -172,7 +173,8 @@ export class BrokerLog {
             for (const [at, index] of appended.indexes.entries())
               applied[from + at] = {
                 commitLogOffset: this.firstCommitLogOffset + index,
-                outcome: appended.outcomes?.[at],
+                // The log omits the list if every outcome is empty.
+                outcome: appended.outcomes === undefined ? noOutcome : appended.outcomes[at],
               };
           settle();
         },

@@ -141,7 +141,7 @@ export class InProcessBroker {
           const outcomes = indexes.map((index) =>
             state.apply({ index, term: 1, body: log[index] ?? noBody }),
           );
-          done(error, { indexes, outcomes });
+          done(error, outcomes.every(({ length }) => length === 0) ? { indexes } : { indexes, outcomes });
         }),
       get history() {
         return history();

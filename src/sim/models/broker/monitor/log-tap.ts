@@ -297,7 +297,7 @@ export class LogTap {
       return {
         commitLogOffset: this.history.base + index,
         outcome: entry?.outcome,
-        isReported: outcomes?.[at] !== undefined,
+        isReported: outcomes === undefined || outcomes[at] !== undefined,
       };
     });
     return { stored };
