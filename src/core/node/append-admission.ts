@@ -88,6 +88,6 @@ export class AppendAdmission {
   private refusal(): LogError {
     const code = this.refusalCode;
     const why = code === "pending-full" ? "the leader is overloaded" : "this node is not the leader";
-    return new LogError(code, `${why}; nothing was stored`);
+    return new LogError(code, why);
   }
 }

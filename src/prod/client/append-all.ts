@@ -1,9 +1,8 @@
-import { LogError } from "../../core/base/errors.ts";
 import type { AppendResult } from "../../core/client/client.ts";
 import type { Appended, CallOptions } from "./client-options.ts";
 import { withPromptClose } from "./tail-iterator.ts";
 
-/** The size of one atomic batch, and the limit on read-ahead. */
+/** The size of one batch, and the limit on read-ahead. */
 export const batchEntriesMax = 1_024;
 const batchBytesMax = 1_024 * 1_024;
 
@@ -116,26 +115,6 @@ export function appendedAt({ indexes, term, outcomes }: AppendResult, at = 0): A
   const index = indexes[at] as number;
   const outcome = outcomes?.[at];
   return outcome === undefined ? { index, term } : { index, term, outcome: outcome.slice() };
-}
-
-/** Splits a batch that the nodes reject as too large. A log with an application has a lower limit. */
-export async function* appendSplit(
-  batch: readonly Uint8Array[],
-  append: (batch: readonly Uint8Array[]) => Promise<AppendResult>,
-): AsyncGenerator<readonly Appended[]> {
-  let entriesMax = batch.length;
-  for (let at = 0; at < batch.length; ) {
-    const piece = batch.slice(at, at + entriesMax);
-    try {
-      const result = await append(piece);
-      yield result.indexes.map((_, entry) => appendedAt(result, entry));
-      at += piece.length;
-    } catch (error) {
-      const tooMany = error instanceof LogError && error.code === "batch-too-large";
-      if (!tooMany || piece.length === 1) throw error;
-      entriesMax = piece.length >> 1;
-    }
-  }
 }
 
 /**

@@ -24,7 +24,8 @@ import { Turns } from "../base/turn.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
-import { appendAll, appendedAt, appendSplit, type EntrySource } from "./append-all.ts";
+import { LogBatches } from "./log-batches.ts";
+import { appendAll, appendedAt, type EntrySource } from "./append-all.ts";
 import {
   checkedAfter,
   checkedCluster,
@@ -140,8 +141,8 @@ export class LogClient {
   }
 
   /**
-   * Appends the entries of an iterable, with backpressure. It reads up to 1,024 entries ahead and appends
-   * them as one atomic batch. Leaving the loop stops it, with no append in flight.
+   * Appends the entries of an iterable, with backpressure. It reads up to 1,024 entries ahead, and appends
+   * them in atomic batches whose size follows the speed of the log. Leaving the loop stops it, with no append in flight.
    * @returns each entry's position, in order. `timeoutMs` applies to each batch.
    */
   appendAll(
@@ -149,17 +150,11 @@ export class LogClient {
     given: CallOptions = {},
   ): AsyncGenerator<Appended, void, undefined> {
     const options = copyOptions(given);
+    const batches = new LogBatches((piece) => this.submit(() => piece, options, (result) => result));
     return appendAll(checkedSource(entries), () => ({
       signal: checkedSignal(options),
       bodyOf: (data) => this.copies.of(data),
-      append: (batch) =>
-        appendSplit(batch, (piece) =>
-          this.submit(
-            () => piece,
-            options,
-            (result) => result,
-          ),
-        ),
+      append: (batch) => batches.appendInPieces(batch),
       cancelled: (message, cause) => new LogError("cancelled", message, { cause }),
     }));
   }

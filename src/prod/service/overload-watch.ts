@@ -18,6 +18,8 @@ export class OverloadWatch {
   private loopTotals = [performance.eventLoopUtilization()];
   /** Checks since the last overload. It is `calmChecksMin` or more unless an overload has been logged and has not ended. */
   private calmChecks = calmChecksMin;
+  /** The last sample of an overload that has not ended. */
+  private lasting: ServerReport["overload"];
 
   constructor(queues: TaskHealth["queues"], logger: Pick<Logger, "warn" | "info">) {
     this.queues = queues;
@@ -32,7 +34,12 @@ export class OverloadWatch {
     clearInterval(this.timer);
   }
 
+  /** Queues empty and fill again during an overload, so it is reported until it has ended in the log too. */
   report(): ServerReport["overload"] {
+    return this.sample() ?? this.lasting;
+  }
+
+  private sample(): ServerReport["overload"] {
     const loads = [...this.queues.values()].map((load) => load()).filter(({ isOverloaded }) => isOverloaded);
     const [first] = loads;
     if (first === undefined) return undefined;
@@ -44,11 +51,12 @@ export class OverloadWatch {
   }
 
   check(): void {
-    const overload = this.report();
+    const overload = this.sample();
     this.loopTotals = [...this.loopTotals.slice(-1), performance.eventLoopUtilization()];
     if (overload !== undefined && this.calmChecks >= calmChecksMin)
       this.logger.warn(overload, "overloaded: writes wait for their turn, or are refused");
     this.calmChecks = overload === undefined ? this.calmChecks + 1 : 0;
+    this.lasting = this.calmChecks < calmChecksMin ? (overload ?? this.lasting) : undefined;
     if (this.calmChecks === calmChecksMin) this.logger.info("no longer overloaded");
   }
 }

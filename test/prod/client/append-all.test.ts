@@ -1,7 +1,8 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import type { AppendResult } from "#core/client/client";
-import { appendAll, appendSplit, batchEntriesMax, type EntrySource } from "#prod/client/append-all";
+import { appendAll, batchEntriesMax, type EntrySource } from "#prod/client/append-all";
+import { LogBatches } from "#prod/client/log-batches";
 
 /** A log in memory, and the batches that it was given. */
 class Log {
@@ -20,13 +21,14 @@ class Log {
   }
 
   all(source: EntrySource<string>, signal?: AbortSignal) {
+    const batches = new LogBatches((piece) => this.append(piece));
     return appendAll(source, () => ({
       signal,
       bodyOf: (text: string) => {
         if (text === "") throw new LogError("bad-configuration", "no entry");
         return Buffer.from(text);
       },
-      append: (batch) => appendSplit(batch, (piece) => this.append(piece)),
+      append: (batch) => batches.appendInPieces(batch),
       cancelled: (message) => new LogError("cancelled", message),
     }));
   }
@@ -45,6 +47,33 @@ describe("appending all entries of an iterable", () => {
     expect(log.batches.flat()).to.deep.equal(texts);
     expect(seen).to.deep.equal(texts.map((_, at) => at));
     expect(Math.max(...log.batches.map(({ length }) => length))).to.equal(batchEntriesMax);
+  });
+
+  it("fits its batches to the speed of the log", async () => {
+    let [now, bytesPerMs] = [0, 10_000];
+    const tookMs: number[] = [];
+    const batches = new LogBatches(async (piece) => {
+      tookMs.push(5 + (piece.length * 1_000) / bytesPerMs);
+      now += tookMs.at(-1);
+      return { term: 1, indexes: piece.map(() => 0) };
+    });
+    const appendBatch = async () => {
+      tookMs.length = 0;
+      for await (const _ of batches.appendInPieces(Array(1_000).fill(new Uint8Array(1_000))));
+    };
+    performance.now = () => now;
+    try {
+      await appendBatch();
+      await appendBatch();
+      await appendBatch();
+      expect(tookMs, "a fast log gets whole batches").to.have.length(1);
+      bytesPerMs = 100;
+      await appendBatch();
+      await appendBatch();
+      expect(Math.max(...tookMs)).to.be.below(500);
+    } finally {
+      Reflect.deleteProperty(performance, "now");
+    }
   });
 
   it("reads an endless source one batch ahead, and lets it clean up when the loop is left", async () => {

@@ -15,6 +15,11 @@ describe("a server's overload watch", () => {
       watch.check();
     }
     expect(lines).to.deep.equal(["begins", "ends", "begins"]);
-    expect(watch.report().waitMs).to.equal(1_500);
+    load.isOverloaded = false;
+    const waits = Array.from({ length: 5 }, () => {
+      watch.check();
+      return watch.report()?.waitMs;
+    });
+    expect(waits).to.deep.equal([1_500, 1_500, 1_500, 1_500, undefined]);
   });
 });
