@@ -22,6 +22,7 @@ import { failover } from "./failover.ts";
 import { growAndMove } from "./grow-and-move.ts";
 import { growAndMoveLog } from "./grow-and-move-log.ts";
 import { idle } from "./idle.ts";
+import { jobQueue } from "./job-queue.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
 import { ledger } from "./ledger.ts";
@@ -120,6 +121,7 @@ export const scenarios: readonly Scenario[] = [
   brokerPartition,
   brokerRestart,
   brokerDrain,
+  jobQueue,
   brokerUpgrade,
   brokerBacklog,
   ledgerFailover,

@@ -355,6 +355,22 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Producers do not notice the planned stop of a broker.",
   },
+  "queue-delivery": {
+    subject: "service",
+    sentence: "Every stored job is completed or becomes a dead letter, and no refused job is delivered.",
+  },
+  "queue-content": {
+    subject: "service",
+    sentence: "A job keeps its id, topic, data, key and headers.",
+  },
+  "queue-order": {
+    subject: "service",
+    sentence: "No job is first delivered before the previous job of its key is settled.",
+  },
+  "queue-worker": {
+    subject: "service",
+    sentence: "A worker keeps to its concurrency, attempts, backoff and leases.",
+  },
   "broker-registration": {
     subject: "service",
     sentence: "A broker keeps its registration at every name server up to date.",

@@ -42,7 +42,10 @@ export class LogBatches {
     }
   }
 
-  private pieceAt(batch: readonly Uint8Array[], from: number): { piece: readonly Uint8Array[]; bytes: number } {
+  private pieceAt(
+    batch: readonly Uint8Array[],
+    from: number,
+  ): { piece: readonly Uint8Array[]; bytes: number } {
     const limit = Math.min(batch.length, from + this.entriesMax);
     let [end, bytes] = [from, 0];
     while (end < limit && bytes < this.pieceBytes) bytes += (batch[end++] as Uint8Array).length;

@@ -24,7 +24,6 @@ import { Turns } from "../base/turn.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
-import { LogBatches } from "./log-batches.ts";
 import { appendAll, appendedAt, type EntrySource } from "./append-all.ts";
 import {
   checkedAfter,
@@ -53,6 +52,7 @@ import {
   type ReadOptions,
   type TailOptions,
 } from "./client-options.ts";
+import { LogBatches } from "./log-batches.ts";
 import { Reachability } from "./reachability.ts";
 import { TailIterator, withPromptClose } from "./tail-iterator.ts";
 import { dialOf } from "./tls-options.ts";
@@ -150,7 +150,13 @@ export class LogClient {
     given: CallOptions = {},
   ): AsyncGenerator<Appended, void, undefined> {
     const options = copyOptions(given);
-    const batches = new LogBatches((piece) => this.submit(() => piece, options, (result) => result));
+    const batches = new LogBatches((piece) =>
+      this.submit(
+        () => piece,
+        options,
+        (result) => result,
+      ),
+    );
     return appendAll(checkedSource(entries), () => ({
       signal: checkedSignal(options),
       bodyOf: (data) => this.copies.of(data),

@@ -117,6 +117,8 @@ const occasionalFaults = {
   brokerReadError: "a broker's read of a message fails; that of a delayed message more often",
   brokerBufferFull: "a broker's response finds the send buffer full",
   brokerReset: "a broker begins a read or completes an append, and the client's connection is reset",
+  workerCrash: "a queue worker has run for a moment, and its process crashes",
+  workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s",
 } as const;
 
 export type PeriodicFault = keyof typeof periodicFaults;

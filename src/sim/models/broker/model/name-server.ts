@@ -81,7 +81,7 @@ export class NameServerModel {
         if (this.members.get(brokerAddr)?.name === brokerName) this.drop(brokerAddr);
         return { code: 0 };
       case requests.getClusterInfo:
-        return this.clusterInfo();
+        return this.clusterInfo("quorumlogGroupIds" in request.fields);
       case requests.getRouteOfTopic:
         return this.route(topic, "quorumlogGroupIds" in request.fields);
       case requests.getAllTopics:
@@ -166,13 +166,22 @@ export class NameServerModel {
     return { brokerAddrs, brokerName, cluster: members[0]?.cluster ?? "", enableActingMaster: false };
   }
 
-  private clusterInfo(): Expected {
+  private clusterInfo(wantsIds: boolean): Expected {
     const groups = this.groupNames().map((name) => this.describe(name));
     const clusterAddrTable: { [cluster: string]: readonly string[] } = {};
     for (const { cluster, brokerName } of groups)
       clusterAddrTable[cluster] = [...(clusterAddrTable[cluster] ?? []), brokerName];
     const brokerAddrTable = Object.fromEntries(groups.map((one) => [one.brokerName, one]));
-    return { code: 0, json: { brokerAddrTable, clusterAddrTable } };
+    return { code: 0, fields: this.groupIds(wantsIds ? groups : []), json: { brokerAddrTable, clusterAddrTable } };
+  }
+
+  private groupIds(groups: readonly { readonly brokerName: string }[]): Frame["fields"] {
+    const fields: { [name: string]: string } = {};
+    for (const { brokerName } of groups) {
+      const groupId = this.membersOf(brokerName)[0]?.groupId;
+      if (groupId !== undefined) fields[`quorumlogGroupId.${brokerName}`] = groupId;
+    }
+    return fields;
   }
 
   private route(topic: string, wantsIds: boolean): Expected {
@@ -192,11 +201,7 @@ export class NameServerModel {
     });
     if (queueDatas.length === 0) return { code: 17 };
     const brokerDatas = queueDatas.map(({ brokerName }) => this.describe(brokerName));
-    const fields: { [name: string]: string } = {};
-    for (const { brokerName } of wantsIds ? queueDatas : []) {
-      const groupId = this.membersOf(brokerName)[0]?.groupId;
-      if (groupId !== undefined) fields[`quorumlogGroupId.${brokerName}`] = groupId;
-    }
+    const fields = this.groupIds(wantsIds ? queueDatas : []);
     return { code: 0, fields, json: { brokerDatas, queueDatas, filterServerTable: {} } };
   }
 }

@@ -1,0 +1,179 @@
+import { sameBytes } from "../../../core/base/bytes.ts";
+import type { QuorumlogError } from "../../../core/base/errors.ts";
+import type { NewJob, StoredJob } from "../../../core/queue/job-format.ts";
+import type { ServiceWorld } from "../../engine/service.ts";
+
+const explanations = {
+  "queue-delivery":
+    "Every stored job is completed or becomes a dead letter in each group, and no refused job is delivered.",
+  "queue-content": "A job keeps its id, topic, data, key and headers in every delivery and as a dead letter.",
+  "queue-order":
+    "No job is first delivered before its key's predecessor is completed or has become a dead letter.",
+  "queue-worker":
+    "A worker keeps to its concurrency, its attempts, its backoff and its leases, and stops when asked.",
+} as const;
+
+/** What one consumer group has done with a job. Times are numbers of observations, so no two are equal. */
+interface Handling {
+  firstStartedAt: number | undefined;
+  firstCompletedAt: number | undefined;
+  runs: number;
+  isDead: boolean;
+}
+
+export interface TrackedJob extends NewJob {
+  readonly serial: number;
+  /** Its handlers fail until its dead letter is replayed. */
+  readonly isPoison: boolean;
+  /** From its acknowledgement or its first delivery, whichever comes first. */
+  id: string | undefined;
+  outcome: "pending" | "stored" | "refused" | "unknown";
+  readonly byGroup: Map<string, Handling>;
+}
+
+const about = ({ serial }: TrackedJob): string => `job ${serial}`;
+
+/** What producers and handlers have observed of one topic, and the properties that it must have. */
+export class JobHistory {
+  /** In call order. */
+  readonly jobs: TrackedJob[] = [];
+  acked = 0;
+  private readonly world: ServiceWorld;
+  private readonly topic: string;
+  private readonly groups: readonly string[];
+  private observations = 0;
+  /** After this observation, dead letters are delivered again. */
+  private replayedAt = Number.POSITIVE_INFINITY;
+
+  constructor(world: ServiceWorld, topic: string, groups: readonly string[]) {
+    this.world = world;
+    this.topic = topic;
+    this.groups = groups;
+  }
+
+  fail(checker: keyof typeof explanations, job: TrackedJob | undefined, problem: string): void {
+    const objects = job === undefined ? [] : [about(job)];
+    const message = [...objects, problem].join(" ");
+    this.world.fail({ checker, kind: "safety", message, explanation: explanations[checker], about: objects });
+  }
+
+  /** The header `serial` identifies a job independently of the id that the client gives it. */
+  add(job: Omit<NewJob, "headers">, isPoison: boolean): TrackedJob {
+    const serial = this.jobs.length;
+    const handling = (): Handling => ({
+      firstStartedAt: undefined,
+      firstCompletedAt: undefined,
+      runs: 0,
+      isDead: false,
+    });
+    const tracked: TrackedJob = {
+      ...job,
+      headers: { serial: String(serial), région: "欧洲" },
+      serial,
+      isPoison,
+      id: undefined,
+      outcome: "pending",
+      byGroup: new Map(this.groups.map((group) => [group, handling()])),
+    };
+    this.jobs.push(tracked);
+    return tracked;
+  }
+
+  sent(job: TrackedJob, error: Error | undefined, id: string): void {
+    if (error !== undefined) {
+      job.outcome = (error as QuorumlogError).retry === "unknown" ? "unknown" : "refused";
+      return;
+    }
+    job.outcome = "stored";
+    this.acked += 1;
+    this.checkId(job, id);
+  }
+
+  private checkId(job: TrackedJob, id: string): void {
+    job.id ??= id;
+    if (job.id !== id) this.fail("queue-content", job, `has the id ${id}, but had ${job.id}`);
+  }
+
+  /** Finds the job that a client has received, and compares the two. */
+  private identify({ id, topic, key, headers, message }: StoredJob): TrackedJob | undefined {
+    const job = this.jobs[Number(headers["serial"])];
+    if (job === undefined) return void this.fail("queue-content", undefined, `${id} was never sent`);
+    this.checkId(job, id);
+    const hasSameHeaders = JSON.stringify(headers) === JSON.stringify(job.headers);
+    if (topic !== this.topic || key !== job.key || !hasSameHeaders || !sameBytes(message.body, job.data))
+      this.fail("queue-content", job, `arrives changed, with the topic ${topic} and the key ${key}`);
+    return job;
+  }
+
+  handlingOf(job: TrackedJob, group: string): Handling {
+    return job.byGroup.get(group) as Handling;
+  }
+
+  started(group: string, received: StoredJob): TrackedJob | undefined {
+    const job = this.identify(received);
+    if (job === undefined) return undefined;
+    const handling = this.handlingOf(job, group);
+    handling.firstStartedAt ??= ++this.observations;
+    handling.runs += 1;
+    return job;
+  }
+
+  completed(group: string, job: TrackedJob): void {
+    this.handlingOf(job, group).firstCompletedAt ??= ++this.observations;
+  }
+
+  foundDead(group: string, received: StoredJob): void {
+    const job = this.identify(received);
+    if (job !== undefined) this.handlingOf(job, group).isDead = true;
+  }
+
+  /** Describes a stored job that a group has not completed. @param isDeadEnough a dead letter counts as finished. */
+  unfinished(isDeadEnough: boolean): string | undefined {
+    for (const job of this.jobs)
+      for (const [group, { firstCompletedAt, isDead }] of job.byGroup) {
+        const isOwed = job.outcome === "stored" || job.outcome === "pending" || isDead;
+        if (isOwed && firstCompletedAt === undefined && !(isDead && isDeadEnough))
+          return `${group} completes ${about(job)}, whose send is ${job.outcome}`;
+      }
+    return undefined;
+  }
+
+  checkEnd(): void {
+    for (const job of this.jobs)
+      for (const [group, { runs, isDead }] of job.byGroup)
+        if (job.outcome === "refused" && (runs > 0 || isDead))
+          this.fail("queue-delivery", job, `reaches ${group}, although its send has certainly failed`);
+    for (const group of this.groups) this.checkOrder(group);
+  }
+
+  /** The manual's exceptions: a delayed job, and one whose send has failed, have no place in the order. */
+  private checkOrder(group: string): void {
+    const predecessors = new Map<string, TrackedJob>();
+    for (const job of this.jobs) {
+      if (job.key === undefined || job.delayMs !== undefined || job.outcome !== "stored") continue;
+      const predecessor = predecessors.get(job.key);
+      predecessors.set(job.key, job);
+      const { firstStartedAt } = this.handlingOf(job, group);
+      if (predecessor === undefined || firstStartedAt === undefined) continue;
+      const before = this.handlingOf(predecessor, group);
+      // No client sees when a job dies, but until the replay no handler of the dead job may start for the first time.
+      const isSettled = before.isDead
+        ? (before.firstStartedAt ?? 0) < firstStartedAt || (before.firstStartedAt ?? 0) > this.replayedAt
+        : (before.firstCompletedAt ?? Number.POSITIVE_INFINITY) < firstStartedAt;
+      if (!isSettled)
+        this.fail(
+          "queue-order",
+          job,
+          `of the key ${job.key} reaches ${group} before ${about(predecessor)} is settled`,
+        );
+    }
+  }
+
+  beginReplay(): void {
+    this.replayedAt = this.observations;
+  }
+
+  get isReplaying(): boolean {
+    return this.replayedAt < Number.POSITIVE_INFINITY;
+  }
+}

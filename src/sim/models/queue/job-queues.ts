@@ -1,0 +1,263 @@
+import { runSteps, type Task, wait } from "../../../core/base/task.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { defaultCapacity } from "../../../core/broker/capacity.ts";
+import { defaultMessaging } from "../../../core/broker/messaging-settings.ts";
+import { fixedTopicFields, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
+import { pause } from "../../../core/io/pause.ts";
+import { TopicCreation } from "../../../core/queue/create-topic.ts";
+import { DeadLetters } from "../../../core/queue/dead-letters.ts";
+import { QueueFault } from "../../../core/queue/fault.ts";
+import type { Lease } from "../../../core/queue/lease.ts";
+import { Producer } from "../../../core/queue/producer.ts";
+import { TopicLeaders } from "../../../core/queue/topic-leaders.ts";
+import type { CreateService, ServiceWorld } from "../../engine/service.ts";
+import { BrokerGroups } from "../broker/brokers.ts";
+import { groupName } from "../broker/describe.ts";
+import { JobHistory, type TrackedJob } from "./job-history.ts";
+import { type HandlerPlan, SupervisedWorker } from "./job-workers.ts";
+import { QueueProcess } from "./queue-process.ts";
+
+const topic = "jobs";
+const groups = ["mailers", "auditors"] as const;
+const attempts = 3;
+const leaseMs = 1_500;
+/** Producers pause for the last part of each period, so that the number of queues can change. */
+const period: Micros = 4 * second;
+const busyTime: Micros = 2_200 * millisecond;
+const probeDelayMs = 1_000;
+/** Longer than a lease, so that a retry is not mistaken for an expiry. */
+const probeBackoffMs = 2 * leaseMs;
+/** Clocks drift. */
+const tolerance = 0.9;
+
+/** A job that is sent after the faults have ended, when its timing is known. */
+interface Probe {
+  readonly job: TrackedJob;
+  /** For each group, the earliest time of its next run. */
+  readonly notBefore: Map<string, Micros>;
+  /** The leases of its runs in the first group. */
+  readonly leases: Lease[];
+}
+
+/** The real queue client on a broker group: producers, workers that crash and stall, and an operator. */
+class JobQueues extends BrokerGroups {
+  readonly restWithin: Micros = 90 * second;
+  private readonly world: ServiceWorld;
+  private readonly history: JobHistory;
+  private readonly workers: SupervisedWorker[] = [];
+  private activeProbe: Probe | undefined;
+  /** What the final checks are waiting for. Undefined once they have passed. */
+  private finalStep: string | undefined = "the topic is created";
+
+  constructor(world: ServiceWorld) {
+    super(world, {
+      speed: 1,
+      capacity: defaultCapacity,
+      messaging: defaultMessaging,
+      legacy: undefined,
+      createsGroups: true,
+      upgradeAt: 0,
+      carriesFrom: 0,
+      sharesProgressFrom: 0,
+      backlogBytes: 0,
+    });
+    this.world = world;
+    this.history = new JobHistory(world, topic, groups);
+  }
+
+  override get acked(): number {
+    return this.history.acked;
+  }
+
+  private newProcess(): QueueProcess {
+    return new QueueProcess(this.world, this.clients.setup.hasAcl);
+  }
+
+  override start(): void {
+    const { world, history } = this;
+    const operator = this.newProcess();
+    const run = {
+      world,
+      history,
+      newProcess: () => this.newProcess(),
+      isFinished: () => this.clients.isFinished,
+      planFor: (group: string, job: TrackedJob, lease: Lease) => this.planFor(group, job, lease),
+    };
+    // The workers start before their topic exists.
+    for (const group of [groups[0], ...groups]) {
+      const concurrency = operator.dice.pick([1, 3, 8]);
+      this.workers.push(new SupervisedWorker(run, { topic, group, concurrency, attempts, leaseMs }));
+    }
+    for (const worker of this.workers) worker.start();
+    operator.after(0, () => runSteps(this.operate(operator)));
+    this.run.accidents.start();
+  }
+
+  private *operate(operator: QueueProcess): Task<void> {
+    const { context, dice } = operator;
+    yield* new TopicCreation(context, { name: topic, queues: dice.between(1, 4) }).run(() => false);
+    for (let count = this.world.clients || 2; count > 0; count--) {
+      const process = this.newProcess();
+      process.after(0, () => runSteps(this.produce(process)));
+    }
+    this.finalStep = "the operator's last request ends";
+    yield* this.changeQueueCounts(operator);
+    yield* this.checkFinally(operator);
+  }
+
+  private producerOf({ context, host }: QueueProcess): Producer {
+    return new Producer(context, () => host.client.toString(16).padStart(20, "0"));
+  }
+
+  /** Each producer has its own keys, because only the sends of one client have an order. */
+  private *produce(process: QueueProcess): Task<void> {
+    const { dice, context, host } = process;
+    const producer = this.producerOf(process);
+    while (!this.clients.isFinished) {
+      const isBusy = this.world.now() % period < busyTime && !this.world.isIdle();
+      for (let left = isBusy ? dice.pick([1, 1, 2, 6]) : 0; left > 0; left--) {
+        const job = this.history.add(
+          {
+            data: new Uint8Array(dice.pick([0, 10, 300])).fill(dice.below(256)),
+            key: dice.oneIn(3) ? undefined : `${host.name}-${dice.below(3)}`,
+            delayMs: dice.oneIn(12) ? dice.between(1, 2_000) : undefined,
+          },
+          dice.oneIn(25),
+        );
+        this.send(process, producer, job);
+      }
+      yield* pause(context.clock, dice.below(250 * millisecond));
+    }
+  }
+
+  private send(process: QueueProcess, producer: Producer, job: TrackedJob): void {
+    const { dice, host } = process;
+    const emit = (action: string, result = ""): void =>
+      host.events.emit({ action, about: [`job ${job.serial}`], values: { key: job.key ?? "", result } });
+    const done = (error: Error | undefined, id: string): void => {
+      emit("ends the send of", error?.message ?? "stored");
+      this.history.sent(job, error, id);
+    };
+    const isHasty = !this.clients.isFinished && dice.oneIn(10);
+    emit("sends");
+    try {
+      const withdraw = producer.send(topic, job, isHasty ? dice.below(400 * millisecond) : 10 * second, done);
+      if (isHasty && dice.oneIn(2))
+        process.after(dice.below(20 * millisecond), () => withdraw(new QueueFault("cancelled", "cancelled")));
+    } catch (error) {
+      if (!(error instanceof QueueFault)) throw error;
+      done(error, "");
+    }
+  }
+
+  /** No change is forced, so each must be refused or harmless. Brokers consider only the groups that they know. */
+  private *changeQueueCounts({ context, dice }: QueueProcess): Task<void> {
+    const leaders = new TopicLeaders(context, topic);
+    const isKnown = (group: string): boolean =>
+      this.history.jobs.some((job) => this.history.handlingOf(job, group).runs > 0);
+    while (!this.clients.isFinished) {
+      yield* pause(context.clock, dice.below(700 * millisecond));
+      if (!groups.every(isKnown) || this.world.isIdle()) continue;
+      const count = String(dice.between(1, 6));
+      const fields = { ...fixedTopicFields, topic, readQueueNums: count, writeQueueNums: count, perm: "6" };
+      const request = { code: requests.createTopic, fields };
+      const response = yield* leaders.call(groupName, request, () => this.clients.isFinished);
+      if (response?.code === responseCodes.success) this.world.world.count("queue-count-changed");
+    }
+    leaders.close();
+  }
+
+  private *until(
+    process: QueueProcess,
+    pending: () => string | undefined,
+    between?: () => Task<void>,
+  ): Task<void> {
+    do {
+      yield* pause(process.context.clock, 300 * millisecond);
+      if (between !== undefined) yield* between();
+      this.finalStep = pending() ?? "the final checks continue";
+    } while (pending() !== undefined);
+  }
+
+  private *checkFinally(operator: QueueProcess): Task<void> {
+    const { history } = this;
+    yield* this.until(
+      operator,
+      () => history.unfinished(true),
+      () => this.readDeadLetters(operator),
+    );
+    // Duplicates, and jobs whose send had an unknown outcome, may still be on their way to the dead letters.
+    yield* this.runProbe(operator);
+    yield* this.readDeadLetters(operator);
+    history.beginReplay();
+    for (const group of groups) {
+      this.finalStep = `the dead letters of ${group} are replayed`;
+      const letters = new DeadLetters(operator.context, group);
+      while (yield* letters.replayNext());
+      letters.close();
+      if (letters.replayed > 0) this.world.world.count("dead-letters-replayed");
+    }
+    yield* this.until(operator, () => history.unfinished(false));
+    for (const worker of this.workers) worker.stop();
+    yield* this.until(operator, () =>
+      this.workers.some(({ stopping }) => stopping > 0) ? "the workers stop" : undefined,
+    );
+    this.finalStep = undefined;
+  }
+
+  private *readDeadLetters({ context }: QueueProcess): Task<void> {
+    for (const group of groups) {
+      const letters = new DeadLetters(context, group);
+      for (let jobs = yield* letters.readNext(); jobs !== undefined; jobs = yield* letters.readNext())
+        for (const job of jobs) this.history.foundDead(group, job);
+      letters.close();
+    }
+  }
+
+  /** The probe is delayed, outlasts several leases, and then fails at every attempt. */
+  private *runProbe(operator: QueueProcess): Task<void> {
+    const { history, world } = this;
+    const job = history.add({ data: new Uint8Array(1), delayMs: probeDelayMs }, true);
+    const due = world.now() + tolerance * probeDelayMs * millisecond;
+    const probe: Probe = { job, notBefore: new Map(groups.map((group) => [group, due])), leases: [] };
+    this.activeProbe = probe;
+    this.finalStep = "the probe is sent";
+    const id = yield* wait<string>(
+      (done) => void this.producerOf(operator).send(topic, job, 30 * second, done),
+    );
+    history.sent(job, undefined, id);
+    yield* this.until(
+      operator,
+      () => history.unfinished(true),
+      () => this.readDeadLetters(operator),
+    );
+    this.activeProbe = undefined;
+    const seen = probe.leases.map(({ attempt, loss }) =>
+      loss === undefined ? attempt : `${attempt} (lost)`,
+    );
+    if (seen.join() !== "1,2,3")
+      history.fail("queue-worker", job, `has the attempts ${seen.join(", ")} of ${attempts}`);
+  }
+
+  private planFor(group: string, job: TrackedJob, lease: Lease): HandlerPlan | undefined {
+    const { activeProbe: probe, world } = this;
+    if (probe?.job !== job) return undefined;
+    if (world.now() < (probe.notBefore.get(group) as Micros))
+      this.history.fail("queue-worker", job, `reaches ${group} too early for attempt ${lease.attempt}`);
+    if (group !== groups[0]) return { time: 0, result: { kind: "completed" } };
+    const time = probe.leases.push(lease) === 1 ? 3 * leaseMs * millisecond : 0;
+    probe.notBefore.set(group, world.now() + tolerance * (time + probeBackoffMs * millisecond));
+    return { time, result: { kind: "failed", backoffMs: probeBackoffMs } };
+  }
+
+  override waitingFor(): string | undefined {
+    return this.finalStep ?? this.waitingForServers();
+  }
+
+  override checkEnd(): void {
+    super.checkEnd();
+    this.history.checkEnd();
+  }
+}
+
+export const jobQueues: CreateService = (world) => new JobQueues(world);
