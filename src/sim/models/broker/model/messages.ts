@@ -154,3 +154,11 @@ export function filterFor(expression = "", type = ""): MessageFilter | undefined
 export const selects = (filter: MessageFilter, { properties }: Message): boolean =>
   filter === "all" ||
   (Array.isArray(filter) ? filter.includes(properties["TAGS"] ?? "") : filter(properties));
+
+/** Identifies one send of a message. A client may send it again, with the same unique key and a later time. */
+export function sendKeyOf({
+  properties,
+  bornAt,
+}: Pick<Message, "properties" | "bornAt">): string | undefined {
+  return properties["UNIQ_KEY"] && `${properties["UNIQ_KEY"]} ${bornAt}`;
+}

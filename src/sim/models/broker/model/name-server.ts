@@ -172,7 +172,11 @@ export class NameServerModel {
     for (const { cluster, brokerName } of groups)
       clusterAddrTable[cluster] = [...(clusterAddrTable[cluster] ?? []), brokerName];
     const brokerAddrTable = Object.fromEntries(groups.map((one) => [one.brokerName, one]));
-    return { code: 0, fields: this.groupIds(wantsIds ? groups : []), json: { brokerAddrTable, clusterAddrTable } };
+    return {
+      code: 0,
+      fields: this.groupIds(wantsIds ? groups : []),
+      json: { brokerAddrTable, clusterAddrTable },
+    };
   }
 
   private groupIds(groups: readonly { readonly brokerName: string }[]): Frame["fields"] {

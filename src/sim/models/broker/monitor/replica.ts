@@ -22,7 +22,7 @@ import { type Command, readCommand } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { parse } from "../model/frames.ts";
 import type { GroupConfig } from "../model/groups.ts";
-import type { Message } from "../model/messages.ts";
+import { type Message, sendKeyOf } from "../model/messages.ts";
 import { type Outcome, retained, type StateModel } from "../model/state.ts";
 import type { Fail } from "./violations.ts";
 
@@ -46,7 +46,7 @@ export interface History {
   last: number;
   /** By commit log offset. */
   readonly messages: Map<number, Message>;
-  /** The unique keys of the messages whose sends were refused. */
+  /** The sends that were refused, by `sendKeyOf`. */
   readonly refused: Set<string>;
   /** When each transaction began to wait for a check, by "OFFSET CHECKS". */
   readonly waitingSince: Map<string, Micros>;
@@ -226,7 +226,7 @@ export class ReplicaModel implements Application {
     const commitLogOffset = history.base + index;
     if (command.note.half !== undefined) history.waitingSince.set(`${commitLogOffset} 0`, history.now());
     history.messages.set(commitLogOffset, { ...command.message, commitLogOffset });
-    if (history.refused.has(command.message.properties["UNIQ_KEY"] ?? ""))
+    if (history.refused.has(sendKeyOf(command.message) ?? ""))
       this.fail(
         "broker-entry",
         objectsOfCommand(command),

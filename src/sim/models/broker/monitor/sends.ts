@@ -6,7 +6,7 @@ import type { Half } from "../../../../core/broker/state/transaction-table.ts";
 import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import { decodeText, type Fields, type Frame } from "../model/frames.ts";
-import { hash, type Message, messageIdOf, parseProperties, sizeOf } from "../model/messages.ts";
+import { hash, type Message, messageIdOf, parseProperties, sendKeyOf, sizeOf } from "../model/messages.ts";
 import { type Expected, forbidden, noTopic, notServing, outcomeUnknown } from "../model/responses.ts";
 import { Traffic } from "../model/traffic.ts";
 import { startsTransaction } from "../model/transactions.ts";
@@ -168,8 +168,8 @@ export class SendModel {
       settled: (result) => {
         if (creates) this.creating.delete(topic);
         if ("stored" in result) this.puts.add(topic, context.monotonic(), parts.length);
-        for (const { properties } of parts) {
-          const key = properties["UNIQ_KEY"];
+        for (const command of commands) {
+          const key = command.kind === "message" ? sendKeyOf(command.message) : undefined;
           if ("stored" in result) this.seconds.push(Math.floor(context.monotonic() / second));
           else if (result.failure !== outcomeUnknown && key !== undefined) context.history.refused.add(key);
         }
