@@ -11,7 +11,7 @@ export const jobQueue: Scenario = brokerScenario({
   name: "job-queue",
   summary: "queue workers crash and stall while their brokers fail",
   createService: jobQueues,
-  duration: 16 * second,
+  duration: 12 * second,
   faults: {
     "clock.skewMax": { oneIn: 2, low: 10 * millisecond, high: 2 * second },
     "disk.bitRot": [0, 0.3],

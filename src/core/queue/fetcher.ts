@@ -34,7 +34,8 @@ interface Pop {
   withdrawal: Timer | undefined;
 }
 
-const pollTime: Micros = 15 * second;
+/** How long a pop waits at the broker. */
+export const pollTime: Micros = 15 * second;
 /** A broker of release 0.4 cannot withdraw a pop, and waits only this long. */
 const shortPollMs = 1_000;
 /** A broker misses the withdrawal of a pop that it is serving at that moment. */

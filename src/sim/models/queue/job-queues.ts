@@ -7,6 +7,7 @@ import { pause } from "../../../core/io/pause.ts";
 import { TopicCreation } from "../../../core/queue/create-topic.ts";
 import { DeadLetters } from "../../../core/queue/dead-letters.ts";
 import { QueueFault } from "../../../core/queue/fault.ts";
+import { pollTime } from "../../../core/queue/fetcher.ts";
 import type { Lease } from "../../../core/queue/lease.ts";
 import { Producer } from "../../../core/queue/producer.ts";
 import { TopicLeaders } from "../../../core/queue/topic-leaders.ts";
@@ -181,6 +182,9 @@ class JobQueues extends BrokerGroups {
 
   private *checkFinally(operator: QueueProcess): Task<void> {
     const { history } = this;
+    // A pop on a half-open connection would take the probe's first attempt.
+    this.finalStep = "the pops from the time of the faults expire";
+    yield* pause(operator.context.clock, pollTime + 4 * second);
     yield* this.until(
       operator,
       () => history.unfinished(true),
