@@ -223,7 +223,10 @@ export class TopicLeaders {
       const { response } = yield* wait<Attempt>(
         (done) => void this.attempt(route, request, (attempt) => done(undefined, attempt)),
       );
-      if (response !== undefined) return response;
+      if (response === undefined) continue;
+      if (response.code !== responseCodes.systemError) return response;
+      // For example, the leader is rebuilding its index.
+      this.pause(name, remarkOf(response));
     }
     return undefined;
   }
