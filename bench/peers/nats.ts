@@ -96,6 +96,24 @@ export async function spawnServers(children: Processes, program: string, always:
   return ports.slice(0, 3);
 }
 
+/** Starts a cluster of three, and waits for its metadata leader. @returns the connection to a server, by its index. */
+export async function connectCluster(
+  processes: Processes,
+  { program = "nats-server", always }: NatsOptions,
+): Promise<(server: number) => NatsClient> {
+  const clients: NatsClient[] = [];
+  processes.onStop(() => clients.map((client) => client.close()));
+  for (const port of await spawnServers(processes, program, always))
+    clients.push(await retry("nats-server", () => NatsClient.connect(port)));
+  const clientOf = (server: number): NatsClient => {
+    const client = clients[server];
+    if (client === undefined) throw new Error(`JetStream named an unknown server, ${server}`);
+    return client;
+  };
+  await waitForJetStream(clientOf(0));
+  return clientOf;
+}
+
 async function start({ program, always, directory, streams }: StartOptions): Promise<Running> {
   const children = new Processes(directory);
   const begun = performance.now();
@@ -165,13 +183,17 @@ export async function waitForJetStream(client: NatsClient): Promise<void> {
 }
 
 /** @returns the index of the stream's leader. */
-export async function createStream(client: NatsClient, name: string): Promise<number> {
+export async function createStream(
+  client: NatsClient,
+  name: string,
+  retention: "limits" | "workqueue" = "limits",
+): Promise<number> {
   const stream = {
     name,
     subjects: [name],
     num_replicas: 3,
     storage: "file",
-    retention: "limits",
+    retention,
   };
   await retry("JetStream", async () =>
     throwOnError(await client.request(`$JS.API.STREAM.CREATE.${name}`, Buffer.from(JSON.stringify(stream)))),

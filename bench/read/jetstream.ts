@@ -1,6 +1,5 @@
-import { createStream, NatsClient, spawnServers, throwOnError, waitForJetStream } from "../peers/nats.ts";
+import { connectCluster, createStream, type NatsClient, throwOnError } from "../peers/nats.ts";
 import type { Processes } from "../servers/processes.ts";
-import { retry } from "../support/processes.ts";
 import type { Store } from "./backlog.ts";
 
 const stream = "backlog";
@@ -13,17 +12,8 @@ const consumerConfig = { deliver_policy: "all", ack_policy: "none", num_replicas
 const json = (value: object): Buffer => Buffer.from(JSON.stringify(value));
 
 /** A file-backed stream with three replicas. */
-export async function openJetStream(processes: Processes, program = "nats-server"): Promise<Store> {
-  const clients: NatsClient[] = [];
-  processes.onStop(() => clients.map((client) => client.close()));
-  for (const port of await spawnServers(processes, program, false))
-    clients.push(await retry("nats-server", () => NatsClient.connect(port)));
-  const clientOf = (server: number): NatsClient => {
-    const client = clients[server];
-    if (client === undefined) throw new Error(`JetStream named an unknown server, ${server}`);
-    return client;
-  };
-  await waitForJetStream(clientOf(0));
+export async function openJetStream(processes: Processes, program?: string): Promise<Store> {
+  const clientOf = await connectCluster(processes, { program, always: false });
   const leader = clientOf(await createStream(clientOf(0), stream));
   let consumers = 0;
   return {

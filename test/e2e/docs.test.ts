@@ -85,6 +85,7 @@ const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run bench -- znodes$/, " --count 1000 --alone"],
   [/^npm run bench -- ledger$/, `${oneTurn} --in-flight 1`],
   [/^npm run bench -- stream$/, `${oneTurn} --streams 1 --in-flight 1`],
+  [/^npm run bench -- queue$/, `${oneTurn} --in-flight 64`],
   [/^npm run bench -- sim$/, " --short"],
   [/^npm run bench -- simulate /, " --rounds 1 --short"],
   [/^npm run soak -- fuzz( --short --json)?$/, " --short --inputs 200 --decoder peer-list"],

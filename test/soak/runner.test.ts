@@ -233,6 +233,13 @@ describe("npm run soak @slow", () => {
     expect(JSON.parse(stdout)).to.include({ verdict: "pass", restarts: 3 });
   }).timeout(240_000);
 
+  it("completes or dead-letters every job of a queue while its workers and brokers are killed", () => {
+    const { code, stdout, stderr } = run("queue", "--short", "--json");
+    expect(code, stdout + stderr).to.equal(0);
+    const kills = { workers: 3, brokers: 5 };
+    expect(JSON.parse(stdout)).to.deep.include({ verdict: "pass", completed: 1_492, dead: 8, kills });
+  }).timeout(240_000);
+
   it("runs a soak in its thread, and prints one JSON object", () => {
     const { code, stdout } = run(
       "fuzz",
