@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as net from "node:net";
 import * as os from "node:os";
@@ -220,6 +221,8 @@ type Subscriber = (payload: Buffer, replyTo: string | undefined) => void;
 export class NatsClient {
   serverVersion = "unknown";
   private readonly socket: net.Socket;
+  /** Of this connection alone, or it would receive the responses to the others. */
+  private readonly inbox = `inbox${randomUUID().slice(0, 8)}`;
   private readonly waiting = new Map<string, (answer: string) => void>();
   /** By subscription id. Id 1 is the inbox of the requests. */
   private readonly subscribers = new Map<string, Subscriber>();
@@ -234,7 +237,7 @@ export class NatsClient {
     socket.on("data", (bytes) => this.take(bytes));
     socket.on("error", (error) => process.stderr.write(`nats: ${error.message}\n`));
     socket.write(
-      'CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}\r\nSUB inbox.* 1\r\n',
+      `CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}\r\nSUB ${this.inbox}.* 1\r\n`,
     );
   }
 
@@ -254,7 +257,7 @@ export class NatsClient {
 
   request(subject: string, payload: Uint8Array, timeoutMs: number = replyTimeoutMs): Promise<string> {
     this.requests += 1;
-    const inbox = `inbox.${this.requests}`;
+    const inbox = `${this.inbox}.${this.requests}`;
     return new Promise((resolve, reject) => {
       const late = setTimeout(() => {
         this.waiting.delete(inbox);

@@ -79,7 +79,7 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogBackgroundTaskFailing",job="quorumlog-bookie"}', value: 1 }
-  - name: QuorumlogOverloaded
+  - name: QuorumlogWritesExceedCapacity
     interval: 1m
     input_series:
       - { series: 'quorumlog_admission_wait_seconds{job="quorumlog-log",instance="a",queue="appends"}', values: 2x40 }
@@ -89,8 +89,8 @@ tests:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples:
-          - { labels: '{alertname="QuorumlogOverloaded",job="quorumlog-log"}', value: 1 }
-          - { labels: '{alertname="QuorumlogOverloaded",job="quorumlog-broker"}', value: 1 }
+          - { labels: '{alertname="QuorumlogWritesExceedCapacity",job="quorumlog-log"}', value: 1 }
+          - { labels: '{alertname="QuorumlogWritesExceedCapacity",job="quorumlog-broker"}', value: 1 }
   - name: QuorumlogClocksDisagree
     interval: 1m
     input_series:
@@ -481,6 +481,29 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogConsumerFallsBehind",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogConsumerGroupStopped
+    interval: 1m
+    input_series:
+      # The leader changes after 28 minutes.
+      - { series: 'quorumlog_broker_consumer_stopped{job="quorumlog-broker",instance="a",consumer_group="c",topic="t"}', values: 1x27 stale }
+      - { series: 'quorumlog_broker_consumer_stopped{job="quorumlog-broker",instance="b",consumer_group="c",topic="t"}', values: _x28 1x12 }
+      - { series: 'quorumlog_broker_consumer_stopped{job="quorumlog-ok",instance="c",consumer_group="c",topic="t"}', values: 1x20 stale }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogConsumerGroupStopped",job="quorumlog-broker"}', value: 1 }
+  - name: QuorumlogDeadLetters
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_broker_dead_letters{job="quorumlog-broker",instance="a",consumer_group="c"}', values: 1x40 }
+      - { series: 'quorumlog_broker_dead_letters{job="quorumlog-broker",instance="b",consumer_group="c"}', values: 2x40 }
+      - { series: 'quorumlog_broker_dead_letters{job="quorumlog-ok",instance="c",consumer_group="c"}', values: 5x20 0x20 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogDeadLetters",job="quorumlog-broker"}', value: 1 }
   - name: QuorumlogBrokerProxyErrors
     interval: 1m
     input_series:

@@ -57,7 +57,7 @@ groups:
         annotations:
           summary: The background task {{ $labels.task }} of {{ $labels.instance }} keeps failing.
           description: Run "quorumlog status" or read the server's log for the cause. The task retries automatically.
-      - alert: QuorumlogOverloaded
+      - alert: QuorumlogWritesExceedCapacity
         expr: quorumlog_admission_wait_seconds > 0.5 or rate(quorumlog_admission_refusals_total[2m]) > 0
         for: 5m
         labels: { severity: warning }
@@ -347,6 +347,22 @@ groups:
         annotations:
           summary: '{{ $labels.consumer_group }} falls further behind on {{ $labels.topic }}.'
           description: Start or add consumers before retention deletes their messages.
+      - alert: QuorumlogConsumerGroupStopped
+        expr: max by (job, consumer_group, topic) (quorumlog_broker_consumer_stopped) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.consumer_group }} gets no new messages of {{ $labels.topic }}, because too many are unacknowledged.'
+          description: Fix the consumers that fail, or raise maxUnacknowledgedMessages, before retention deletes the messages.
+      - alert: QuorumlogDeadLetters
+        expr: sum by (job, consumer_group) (quorumlog_broker_dead_letters) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.consumer_group }} has {{ $value }} dead letters.'
+          description: >-
+            List them with "quorumlog topic dead-letters", fix the cause, and run "quorumlog topic replay"
+            before retention deletes them.
       - alert: QuorumlogBrokerProxyErrors
         expr: rate(quorumlog_grpc_proxy_errors_total{code=~"5...."}[2m]) > 0
         for: 5m

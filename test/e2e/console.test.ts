@@ -178,9 +178,9 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     await see(".list td", "events");
     expect(await page.locator(".list").textContent()).not.to.include("TBW102");
     await click("events");
-    await click("Consumer lag");
+    await click("Consumer groups");
     await click("billing");
-    await see(".facts", /^Lag2Rate/);
+    await see(".facts", /^Waiting2In flight0Retrying0Dead0Lag2Rate/);
     await click("RaftNode00 / 0");
     await see(".list td", html);
     await page.getByRole("link", { name: "Consumers" }).click();

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from "node:timers/promises";
+import type { GroupCounts } from "../../core/broker/consume/group-counts.ts";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { looseJson } from "../../core/broker/protocol/loose-json.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/protocol/remoting.ts";
@@ -148,6 +149,23 @@ export class TopicClient {
         queues.push({ ...row, leader: address });
     }
     return queues;
+  }
+
+  /** One response for each broker group. @param topic if undefined, all topics. */
+  async groupCounts(topic: string | undefined): Promise<readonly GroupCounts[]> {
+    const leaders = await (topic === undefined
+      ? this.leadersOfCluster(undefined)
+      : this.leadersOfTopic(topic));
+    const fields = topic === undefined ? {} : { topic };
+    const options = { accepted: [responseCodes.unknownRequest] };
+    return await Promise.all(
+      leaders.map(async ({ address, brokerName }) => {
+        const response = await this.request("reads", address, requests.getGroupCounts, fields, options);
+        if (response.code === responseCodes.success) return jsonOf<GroupCounts>(response);
+        const text = `the brokers of ${brokerName} do not count the messages of consumer groups`;
+        throw new CommandFault("unsupported", `${text}\nUpgrade them, or use \`mqadmin consumerProgress\`.`);
+      }),
+    );
   }
 
   /** Removes a deleted topic's route. Ours forgets it automatically; Apache's name server needs the request. */

@@ -1,9 +1,10 @@
-import { Argument, Command, Option } from "commander";
+import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import { kibibyte } from "../../core/base/units.ts";
 import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
 import {
   defaultTopic,
   fixedTopicFields,
+  isGroupName,
   propertyNames,
   requests,
   topicNameRule,
@@ -15,6 +16,7 @@ import { defaultNameServer } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { retained } from "../../prod/broker/admin-responses.ts";
 import { plainBody } from "../../prod/broker/compression.ts";
+import type { QueueClient } from "../../prod/queue/queue-client.ts";
 import {
   type AppendSource,
   type SourceValues,
@@ -31,6 +33,7 @@ import { appendLines, readItem } from "./append-each.ts";
 import { dataText, tableText } from "./output.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 import { type Leader, TopicClient } from "./topic-client.ts";
+import { listDeadLetters, replayDeadLetters, showGroups, withQueueClient } from "./topic-groups.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 interface CreateValues {
@@ -57,7 +60,7 @@ export function topicCommand(args: readonly string[]): Promise<number> {
 
 export function topicProgram(finish: Finish = () => undefined): Command {
   const program = new Command("quorumlog topic")
-    .description("A topic is a set of message queues on brokers, for RocketMQ's clients.")
+    .description("A topic is a set of message queues on brokers, for QueueClient and RocketMQ's clients.")
     .addHelpText("after", exitCodesHelp);
   const define = (name: string, summary: string): Command => {
     const nameServer = new Option("--name-server <list>", "the name servers")
@@ -76,6 +79,19 @@ export function topicProgram(finish: Finish = () => undefined): Command {
     command: Command,
     work: (run: ClientRun, client: TopicClient) => Promise<void>,
   ): Promise<void> => finish(await runClient(command, (run) => withClient(run, command, work)));
+  const ofGroup = (name: string, summary: string): Command =>
+    define(name, summary).addArgument(new Argument("<group>", "the consumer group").argParser(groupName));
+  const actOnQueue = (
+    command: Command,
+    work: (run: ClientRun, client: QueueClient) => Promise<void>,
+  ): Promise<void> =>
+    act(command, async (run, topics) => {
+      // The name server knows no dead letters of a broker group that has no leader.
+      await topics.leadersOfCluster(undefined);
+      await withQueueClient(run, command.opts<{ nameServer: string }>().nameServer, (client) =>
+        work(run, client),
+      );
+    });
 
   named("create", "Create a topic. An existing one is not changed.")
     .option("--queues <n>", "the number of queues in each broker group", wholeNumber(1, queuesMax), 8)
@@ -112,12 +128,31 @@ export function topicProgram(finish: Finish = () => undefined): Command {
     .action((topic: string, values: TailValues, command: Command) =>
       act(command, (run, client) => tail(run, client, topic, values)),
     );
+  define("groups", "Show each consumer group's waiting, in-flight, retrying and dead messages.")
+    .addArgument(new Argument("[name]", "the topic (default: all topics)").argParser(topicName))
+    .action((topic: string | undefined, _, command: Command) =>
+      act(command, (run, client) => showGroups(run, client, topic)),
+    );
+  ofGroup("dead-letters", "List a consumer group's dead letters. Nothing is changed.")
+    .option("--count <n>", "stop after n dead letters", wholeNumber(1))
+    .action((group: string, { count }: { count?: number }, command: Command) =>
+      actOnQueue(command, (run, client) => listDeadLetters(run, client, group, count)),
+    );
+  ofGroup("replay", "Return a consumer group's dead letters to its consumers.").action(
+    (group: string, _, command: Command) =>
+      actOnQueue(command, (run, client) => replayDeadLetters(run, client, group)),
+  );
   named("delete", "Delete a topic with all its messages.")
     .option("-y, --yes", "do not ask for confirmation")
     .action((topic: string, _, command: Command) =>
       act(command, (run, client) => remove(run, client, topic)),
     );
   return program;
+}
+
+function groupName(text: string): string {
+  if (isGroupName(text)) return text;
+  throw new InvalidArgumentError("Allowed: 1 to 120 letters, digits and the characters _ - % |.");
 }
 
 async function withClient(

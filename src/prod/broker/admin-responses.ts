@@ -1,3 +1,4 @@
+import type { GroupCount, GroupCounts } from "../../core/broker/consume/group-counts.ts";
 import { messagesBetween, type WithGaps } from "../../core/broker/protocol/offset-gaps.ts";
 
 // The JSON bodies of RocketMQ's administrative responses.
@@ -60,4 +61,32 @@ export function rowsOf<Row>(tables: readonly OffsetTable<Row>[]): readonly (Queu
   const order = ({ topic, brokerName, queueId }: Queue): string =>
     `${topic} ${brokerName} ${String(queueId).padStart(5)}`;
   return rows.sort((a, b) => (order(a) < order(b) ? -1 : 1));
+}
+
+/** Adds up the responses of several broker groups, and sorts the rows by group and topic. */
+export function sumGroupCounts(responses: readonly GroupCounts[]): GroupCounts {
+  const rows = new Map<string, GroupCount>();
+  const dead = new Map<string, number>();
+  for (const { counts } of responses) {
+    // Each row of a group repeats its dead letters.
+    for (const [group, count] of new Map(counts.map((row) => [row.group, row.dead])))
+      dead.set(group, (dead.get(group) ?? 0) + count);
+    for (const row of counts) {
+      const key = `${row.group} ${row.topic}`;
+      const { waiting = 0, inFlight = 0, retrying = 0, isStopped = false } = rows.get(key) ?? {};
+      rows.set(key, {
+        ...row,
+        waiting: waiting + row.waiting,
+        inFlight: inFlight + row.inFlight,
+        retrying: retrying + row.retrying,
+        isStopped: isStopped || row.isStopped,
+      });
+    }
+  }
+  return {
+    counts: [...rows]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([, row]) => ({ ...row, dead: dead.get(row.group) ?? 0 })),
+    isTruncated: responses.some(({ isTruncated }) => isTruncated),
+  };
 }

@@ -1,4 +1,5 @@
 import { lagsOf } from "../../core/broker/consume/consumer-progress.ts";
+import { deadLetterCountsOf, type GroupCount } from "../../core/broker/consume/group-counts.ts";
 import type { BrokerService } from "../../core/broker/service.ts";
 import type { MetricRegistry } from "../metrics/metric-registry.ts";
 
@@ -20,16 +21,39 @@ export function defineBrokerMetrics(registry: MetricRegistry, service: BrokerSer
   registry.value("quorumlog_broker_messages_total", () => broker.messages);
   registry.value("quorumlog_broker_forwarded_total", () => broker.forwarder.count);
   registry.value("quorumlog_broker_disk_full", () => Number(broker.disk.refusal !== undefined));
+  defineConsumerMetrics(registry, service);
+  registry.collect("quorumlog_broker_registered", (add) => {
+    for (const { service: address, problem } of service.registrations)
+      add(Number(problem === undefined), { name_server: address });
+  });
+}
+
+function defineConsumerMetrics(registry: MetricRegistry, { broker, state }: BrokerService): void {
   // A scrape reads the metrics in the order of their definition.
   let isTruncated = false;
+  let counts: readonly GroupCount[] = [];
   registry.collect("quorumlog_broker_consumer_lag", (add) => {
     const found = broker.isLeaderReady ? lagsOf(state) : undefined;
     isTruncated = found?.isTruncated === true;
     for (const { group, topic, lag } of found?.lags ?? []) add(lag, { consumer_group: group, topic });
   });
-  registry.value("quorumlog_broker_consumer_lag_truncated", () => Number(isTruncated));
-  registry.collect("quorumlog_broker_registered", (add) => {
-    for (const { service: address, problem } of service.registrations)
-      add(Number(problem === undefined), { name_server: address });
+  registry.collect("quorumlog_broker_consumer_messages", (add) => {
+    const found = broker.isLeaderReady ? broker.groupCounts() : undefined;
+    isTruncated ||= found?.isTruncated === true;
+    counts = found?.counts ?? [];
+    for (const { group, topic, waiting, inFlight, retrying } of counts)
+      for (const [name, count] of Object.entries({ waiting, "in-flight": inFlight, retrying }))
+        add(count, { consumer_group: group, topic, state: name });
   });
+  registry.collect("quorumlog_broker_consumer_stopped", (add) => {
+    for (const { group, topic } of broker.stoppedGroups) add(1, { consumer_group: group, topic });
+  });
+  registry.collect("quorumlog_broker_dead_letters", (add) => {
+    const found = broker.isLeaderReady ? deadLetterCountsOf(state) : undefined;
+    isTruncated ||= found?.isTruncated === true;
+    // A group without dead letters reports 0.
+    for (const { group, dead } of counts) add(dead, { consumer_group: group });
+    for (const [group, dead] of found?.dead ?? []) add(dead, { consumer_group: group });
+  });
+  registry.value("quorumlog_broker_consumer_lag_truncated", () => Number(isTruncated));
 }

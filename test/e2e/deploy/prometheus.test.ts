@@ -46,6 +46,11 @@ describe("e2e: the alert rules and the dashboard in deploy", function () {
 });
 
 describe("e2e: the monitoring in deploy", () => {
+  it("gives each alert a name of its own", () => {
+    const names = alertRules().map(({ alert }) => alert);
+    expect(names.filter((name, at) => names.indexOf(name) < at)).to.deep.equal([]);
+  });
+
   it("has an alert or a panel for every metric of a log node", () => {
     const metrics = metricsOfManual("log").map(({ name }) => name);
     expect(metrics.length).to.be.greaterThan(30);

@@ -47,6 +47,11 @@ function countWaiting(state: BrokerState, group: string, topic: string): number 
   return waiting;
 }
 
+function countDead(state: BrokerState, group: string): number {
+  const topic = deadLetterTopicOf(group);
+  return countWaiting(state, group, topic) + (state.deliveries.of(group, topic)?.open.size ?? 0);
+}
+
 function* subscriptionsOf({ readers }: BrokerState, only: string | undefined): Generator<[string, string]> {
   for (const group of only === undefined ? readers.groups() : [...readers.groupsOf(only).keys()].sort())
     for (const topic of only === undefined ? readers.topicsOf(group).keys() : [only]) yield [group, topic];
@@ -80,11 +85,33 @@ export function groupCountsOf(state: BrokerState, query: CountsQuery): GroupCoun
       waiting,
       inFlight,
       retrying: open - inFlight + scheduledRetries.count(group, topic),
-      dead: countWaiting(state, group, deadTopic) + (deliveries.of(group, deadTopic)?.open.size ?? 0),
+      dead: countDead(state, group),
       isStopped: waiting > 0 && isAtLimit(state, group, topic, query.unacknowledgedMax),
     });
   }
   return { counts, isTruncated: false };
+}
+
+export interface DeadLetterCounts {
+  /** By group. */
+  readonly dead: ReadonlyMap<string, number>;
+  readonly isTruncated: boolean;
+}
+
+/** The groups that have dead letters, even if `groupCountsOf` omits them or their topics have been deleted. */
+export function deadLetterCountsOf(state: BrokerState): DeadLetterCounts {
+  const prefix = deadLetterTopicOf("");
+  const dead = new Map<string, number>();
+  let queues = 0;
+  for (const topic of state.topics.keys()) {
+    if (!topic.startsWith(prefix)) continue;
+    if (dead.size === rowsMax || queues >= queuesMax) return { dead, isTruncated: true };
+    queues += 1 + (state.topics.get(topic)?.readQueues ?? 0);
+    const group = topic.slice(prefix.length);
+    const count = countDead(state, group);
+    if (count > 0) dead.set(group, count);
+  }
+  return { dead, isTruncated: false };
 }
 
 export interface StoppedGroup {

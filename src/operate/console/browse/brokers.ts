@@ -1,3 +1,4 @@
+import type { GroupCount, GroupCounts } from "../../../core/broker/consume/group-counts.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { looseJson } from "../../../core/broker/protocol/loose-json.ts";
 import {
@@ -15,6 +16,7 @@ import {
   type Queue,
   retained,
   rowsOf,
+  sumGroupCounts,
   sumOf,
   type TopicRow,
 } from "../../../prod/broker/admin-responses.ts";
@@ -43,6 +45,8 @@ export const lagOf = (queues: readonly Progress[]): number =>
 export class Brokers {
   private readonly visit: Visit;
   private readonly leaders: readonly RegisteredBroker[];
+  /** By topic. The groups on a page share these requests. */
+  private readonly topicCounts = new Map<string, Promise<GroupCounts>>();
 
   /** @throws CommandFault unless every group has a leader: sums over some of them would be wrong. */
   constructor(visit: Visit) {
@@ -62,11 +66,18 @@ export class Brokers {
   /** @returns undefined if the broker does not have the topic, or has no statistics of it. */
   private async request(address: string, code: number, fields: Fields): Promise<RemotingCommand | undefined> {
     const response = await this.visit.clients.remoting.send(address, code, fields, undefined, requestMsMax);
-    const { success, noTopic, forbidden, pullNotFound, pullOffsetMoved, pullAgain } = responseCodes;
+    const { success, noTopic, forbidden, unknownRequest, pullNotFound, pullOffsetMoved, pullAgain } =
+      responseCodes;
     if (response.code === success) return response;
     if ([noTopic, pullNotFound, pullOffsetMoved, pullAgain].some((code) => code === response.code))
       return undefined;
     if (code === requests.viewStatistics && response.code !== forbidden) return undefined;
+    // Older brokers and Apache's have no counts, and an account may read a group without all of its topics.
+    if (
+      code === requests.getGroupCounts &&
+      [unknownRequest, forbidden].some((code) => code === response.code)
+    )
+      return undefined;
     const why = response.remark ?? `${address} returned code ${response.code}`;
     throw new CommandFault(response.code === forbidden ? "not-authorised" : "unavailable", why);
   }
@@ -143,6 +154,25 @@ export class Brokers {
       ...(topic && { topic }),
     });
     return { queues: rowsOf(tables), perSecond: sumOf(tables.map(({ consumeTps }) => consumeTps)) };
+  }
+
+  /** A group's counts on some topics. @returns undefined if the brokers cannot report all of them. */
+  async counts(group: string, topics: readonly string[]): Promise<readonly GroupCount[] | undefined> {
+    const all = await Promise.all(topics.map((topic) => this.countsOf(topic)));
+    if (all.some(({ isTruncated }) => isTruncated)) return undefined;
+    return all.flatMap(({ counts }) => counts.filter((row) => row.group === group));
+  }
+
+  private countsOf(topic: string): Promise<GroupCounts> {
+    const counts =
+      this.topicCounts.get(topic) ??
+      this.fromAll<GroupCounts>(requests.getGroupCounts, { topic }).then((responses) =>
+        responses.length < this.leaders.length
+          ? { counts: [], isTruncated: true }
+          : sumGroupCounts(responses),
+      );
+    this.topicCounts.set(topic, counts);
+    return counts;
   }
 
   private about({ brokerName, topic, queueId }: Queue, code: number, fields: Fields) {

@@ -1,9 +1,10 @@
+import type { GroupCount } from "../../../core/broker/consume/group-counts.ts";
 import { deadLetterTopicOf } from "../../../core/broker/protocol/codes.ts";
 import { CommandFault } from "../../../prod/base/command-fault.ts";
 import { type Queue, retained, sumOf, type TopicRow } from "../../../prod/broker/admin-responses.ts";
 import type { Cell, Page, Table } from "../../page/api.ts";
-import { Brokers, lagOf } from "./brokers.ts";
-import { count, named, rateCell, sizeCell, timeCell } from "./cells.ts";
+import { Brokers, lagOf, type Progress } from "./brokers.ts";
+import { count, muted, named, rateCell, sizeCell, timeCell } from "./cells.ts";
 import { mergedQueuesMax, messagesTable, queueCell } from "./messages.ts";
 import { changed, emptyText, filtered, filterField, linkTo, pageOf, rowOr, type Visit } from "./pages.ts";
 import { searchField, startField } from "./records.ts";
@@ -13,6 +14,7 @@ const internalTopic =
   /^(%RETRY%|%DLQ%|RMQ_SYS_|rmq_sys_)|_REPLY_TOPIC$|^(TBW102|SCHEDULE_TOPIC_XXXX|TRANS_CHECK_MAX_TIME_TOPIC|SELF_TEST_TOPIC|OFFSET_MOVED_EVENT|BenchmarkTest)$/;
 const internalGroup = /^CID_(RMQ_SYS_|ONS)|^(TOOLS_CONSUMER|FILTERSRV_CONSUMER|SELF_TEST_C_GROUP)$/;
 const figureNames = ["Queues", "Messages", "Size", "Rate", "Consumer groups", "Last message"];
+const countNames = ["Waiting", "In flight", "Retrying", "Dead"];
 
 const latest = (times: readonly number[]): Cell => timeCell(times.reduce((a, b) => Math.max(a, b), 0));
 const topicCell = (visit: Visit, topic: string): Cell => named(topic, linkTo(visit, "topic", { topic }));
@@ -71,7 +73,7 @@ export async function topicPage(visit: Visit): Promise<Page> {
   const page = {
     trail: [named("Topics", linkTo(visit, "topics")), named(topic)],
     facts: figureNames.map((name, at) => [name, cells[at] ?? ""] as const),
-    tabs: [tab("Messages", "messages"), tab("Queues", "queues"), tab("Consumer lag", "groups")],
+    tabs: [tab("Messages", "messages"), tab("Queues", "queues"), tab("Consumer groups", "groups")],
   };
   if (shown === "groups") return { ...page, tables: [await groupsTable(visit, brokers, groups, topic)] };
   if (shown === "queues") return { ...page, tables: [queuesTable(visit, queues)] };
@@ -101,6 +103,44 @@ function queuesTable(visit: Visit, queues: readonly (Queue & TopicRow)[]): Table
   return { title: "Queues", head, rows, empty: "", paging };
 }
 
+/** One cell for each of `countNames`, over the topics of the group's queues. */
+async function countCells(
+  visit: Visit,
+  brokers: Brokers,
+  group: string,
+  queues: readonly Progress[],
+): Promise<readonly Cell[]> {
+  const rows = await brokers.counts(group, [...new Set(queues.map(({ topic }) => topic))]);
+  const [, dead = ""] = await rowOr("", deadLettersOf(visit, brokers, group, rows ?? []));
+  if (rows === undefined) return [muted("unknown"), muted("unknown"), muted("unknown"), dead];
+  const total = (name: "waiting" | "inFlight" | "retrying"): number => sumOf(rows.map((row) => row[name]));
+  const isStopped = rows.some((row) => row.isStopped);
+  return [
+    isStopped ? { text: `${count(total("waiting"))}, stopped`, style: "bad" } : total("waiting"),
+    total("inFlight"),
+    total("retrying"),
+    dead,
+  ];
+}
+
+/** Each row of a group repeats its dead letters. Without a row, they are derived from the offsets of their topic. */
+async function deadLettersOf(
+  visit: Visit,
+  brokers: Brokers,
+  group: string,
+  rows: readonly GroupCount[],
+): Promise<readonly Cell[]> {
+  const topic = deadLetterTopicOf(group);
+  const fromOffsets = async (): Promise<number> => {
+    const stored = sumOf((await brokers.topic(topic)).queues.map(retained));
+    const queues = stored === 0 ? [] : (await brokers.progress(group, topic)).queues;
+    return queues.length === 0 ? stored : Math.min(stored, lagOf(queues));
+  };
+  const dead =
+    rows.length === 0 ? await fromOffsets() : rows.reduce((most, row) => Math.max(most, row.dead), 0);
+  return [dead && named(count(dead), linkTo(visit, "topic", { topic }))];
+}
+
 /** @param topic by default, all topics of each group. */
 async function groupsTable(
   visit: Visit,
@@ -114,6 +154,7 @@ async function groupsTable(
     const topics = topic === undefined ? [new Set(queues.map((queue) => queue.topic)).size] : [];
     return [
       ...topics,
+      ...(await countCells(visit, brokers, group, queues)),
       lagOf(queues),
       rateCell(perSecond),
       latest(queues.map((queue) => queue.lastTimestamp)),
@@ -125,6 +166,7 @@ async function groupsTable(
   const head = [
     "Consumer group",
     ...(topic === undefined ? ["Topics"] : []),
+    ...countNames,
     "Lag",
     "Rate",
     "Consumed up to",
@@ -161,20 +203,14 @@ export async function consumerPage(visit: Visit): Promise<Page> {
     timeCell(row.lastTimestamp),
   ]);
   const head = ["Topic", "Queue", "Lag", "Consumer offset", "Next offset", "Consumed up to"];
-  const [, deadLetters = ""] = await rowOr("", deadLettersOf(visit, brokers, group));
+  const counts = await countCells(visit, brokers, group, queues);
   return {
     trail: [named("Consumers", linkTo(visit, "consumers")), named(group)],
     facts: [
+      ...countNames.map((name, at) => [name, counts[at] ?? ""] as const),
       ["Lag", lagOf(queues)],
       ["Rate", rateCell(perSecond)],
-      ["Dead letters", deadLetters],
     ],
     tables: [{ title: "Queues", head, rows, empty: "The group reads no topic.", paging }],
   };
-}
-
-async function deadLettersOf(visit: Visit, brokers: Brokers, group: string): Promise<readonly Cell[]> {
-  const topic = deadLetterTopicOf(group);
-  const messages = sumOf((await brokers.topic(topic)).queues.map(retained));
-  return [messages && named(count(messages), linkTo(visit, "topic", { topic }))];
 }
