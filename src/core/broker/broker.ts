@@ -23,13 +23,14 @@ import {
   stoppedGroupsOf,
 } from "./consume/group-counts.ts";
 import { Pops } from "./consume/pops.ts";
+import { PullRedirects } from "./consume/pull-redirects.ts";
 import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
 import { RetryExchange } from "./consume/retry-exchange.ts";
 import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
 import { Forwarder } from "./forward/forwarder.ts";
-import { forwardedCodes } from "./forward/frames.ts";
+import { forwardedCodes, forwardedConsumerCodes } from "./forward/frames.ts";
 import type { ForwardingHost } from "./forward/host.ts";
 import type { Origin } from "./forward/leader-link.ts";
 import { ProducerActivity } from "./forward/producer-activity.ts";
@@ -99,11 +100,13 @@ export interface BrokerOptions extends ForwardingPorts {
 
 /**
  * Leadership is checked on every role change and also at this interval, because a new leader's barrier entry
- * may be refused.
+ * may be refused. `GroupContact` takes a gap between two checks for a pause, so it overestimates one by this much.
  */
-const roleCheckInterval: Micros = second;
+const roleCheckInterval: Micros = 100 * millisecond;
 const diskCheckInterval: Micros = second;
-const forwardedRules = new Map([...brokerRules].filter(([code]) => forwardedCodes.has(code)));
+const forwardedRules = new Map(
+  [...brokerRules].filter(([code]) => forwardedCodes.has(code) || forwardedConsumerCodes.has(code)),
+);
 
 /**
  * One broker of a group. The leader accepts and delivers messages; all brokers store them, through the
@@ -116,6 +119,7 @@ export class Broker {
   readonly disk: DiskGuard;
   private readonly sends: Sends;
   private readonly pulls: Pulls;
+  private readonly redirects: PullRedirects;
   private readonly pops: Pops;
   private readonly deadLetters: DeadLetters;
   private readonly consumers: ConsumerGroups;
@@ -162,11 +166,13 @@ export class Broker {
       releaseBytesMax: options.releaseBytesMax ?? releaseBytesMax,
     };
     this.sends = new Sends(this.context);
+    const host = this.forwardingHost();
+    this.redirects = new PullRedirects(this.context, host);
     const retries = new RetryExchange(this.context, this.sends);
-    this.pulls = new Pulls(this.context, retries);
+    this.pulls = new Pulls(this.context, retries, this.redirects);
     this.pops = new Pops(this.context, this.sends, retries);
     this.deadLetters = new DeadLetters(this.context, this.sends);
-    this.locks = new QueueLocks(clock, options.events);
+    this.locks = new QueueLocks(this.context);
     this.rebuilder = new IndexRebuilder(this.context);
     this.leaderWork = new LeaderWork(this.context, this.rebuilder);
     state.index.warn = options.warn;
@@ -176,7 +182,6 @@ export class Broker {
     this.adminRequests = new AdminRequests(this.context);
     this.queries = new MessageQueries(this.context);
     this.consumers = new ConsumerGroups(this.context, this.queries);
-    const host = this.forwardingHost();
     this.forwarder = new Forwarder(host);
     this.receiver = new ForwardReceiver(host);
     this.producers = new ProducerActivity(clock);
@@ -233,6 +238,7 @@ export class Broker {
   private resumeForwarding(): void {
     this.receiver.roleChanged();
     this.forwarder.roleChanged();
+    this.redirects.roleChanged();
   }
 
   /** Lets the requests in flight finish, and refuses new ones. */
@@ -251,6 +257,7 @@ export class Broker {
     this.diskTimer?.cancel();
     this.rebuilder.stop();
     this.stepDown();
+    this.redirects.stop();
     this.context.clients.stop();
   }
 
@@ -311,7 +318,6 @@ export class Broker {
     this.transactionChecks.stop();
     this.pulls.close();
     this.pops.close();
-    this.locks.clear();
   }
 
   private checkRole(): void {
@@ -331,6 +337,8 @@ export class Broker {
       this.term = term;
       this.isServing = true;
       this.pops.open();
+      this.locks.open();
+      this.redirects.open();
       this.leaderWork.start();
       this.transactionChecks.start();
       changed();
@@ -380,17 +388,18 @@ export class Broker {
     return new RemotingConnection(client, {
       rules: forwardedRules,
       authenticate: (command) => this.options.access?.authenticate(command, client.remote.host),
-      handle: (request, reply) => this.serve(client, request, reply),
+      handle: (request, reply) => this.execute(client, request, reply),
       onClosed: () => undefined,
     });
   }
 
   private handle(connection: WireConnection, origin: Origin, request: RemotingCommand, reply: Reply): void {
-    if (forwardedCodes.has(request.code)) {
+    const { code } = request;
+    if (forwardedCodes.has(code) || (forwardedConsumerCodes.has(code) && this.options.state.format >= 4)) {
       // Only our own clients name a group by its id.
       if (request.code !== requests.deleteTopicInBroker)
         this.producers.sent(connection, request.fields[groupIdFields.id] === undefined);
-      if (this.forwarder.isBypassed) return this.serve(connection, request, reply);
+      if (this.forwarder.isBypassed) return this.execute(connection, request, reply);
       return this.forwarder.submit(connection.remote, origin, request, reply);
     }
     if (request.code === requests.getBrokerRuntimeInfo)
@@ -400,8 +409,15 @@ export class Broker {
       return reply(checkFilter(this.context.messaging, request.body));
     const local = this.adminRequests.local(request);
     if (local !== undefined) return reply(local);
+    if (!this.isAccepting && (code === requests.pullMessage || code === requests.litePullMessage))
+      return this.redirects.divert(connection, request.fields, reply);
     if (!this.isAccepting && !this.queries.isLocal(request)) return reply(notLeader);
     this.serve(connection, request, reply);
+  }
+
+  /** Serves a request of a kind that is forwarded. */
+  private execute(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
+    if (!this.consumers.handle(connection, request, reply, true)) this.serve(connection, request, reply);
   }
 
   private serve(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
@@ -436,7 +452,7 @@ export class Broker {
         return this.pops.handle(connection, request, reply);
       case requests.lockQueues:
       case requests.unlockQueues:
-        return reply(this.locks.handle(request));
+        return this.locks.handle(request, reply);
       case requests.viewMessageById:
       case requests.getMaxOffset:
       case requests.getMinOffset:

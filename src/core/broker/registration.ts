@@ -18,13 +18,16 @@ export interface BrokerIdentity {
   readonly node: string;
   /** 0 for the leader. */
   readonly id: number;
+  /** The id that a leader has as a follower. Routes list it under both. Undefined if it is the only member. */
+  readonly followerId?: number | undefined;
   /** The term in which it was elected. */
   readonly term: number;
   readonly topics: Iterable<Topic>;
 }
 
-/** Our own header field of a registration, which Apache's name servers ignore. */
+/** Our own header fields of a registration, which Apache's name servers ignore. */
 export const nodeField = "quorumlogNode";
+export const followerIdField = "quorumlogFollowerId";
 
 /**
  * The broker id of a member that is not the leader. As in Apache's DLedger mode, `n2` has the id 3. If that would give
@@ -153,6 +156,8 @@ export class Registration {
           bodyCrc32: "0",
           ...(groupId && { [groupIdFields.id]: groupId }),
           [nodeField]: identity.node,
+          ...(id === 0 &&
+            identity.followerId !== undefined && { [followerIdField]: String(identity.followerId) }),
         },
         body: new TextEncoder().encode(
           JSON.stringify({

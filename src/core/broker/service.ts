@@ -14,7 +14,7 @@ import { defaultOperationSettings, type OperationSettings } from "./operation-se
 import { defaultTopic, permissions } from "./protocol/codes.ts";
 import { type Fields, remotingProtocol } from "./protocol/remoting.ts";
 import type { BrokerGroup, LegacyLog } from "./raft-log.ts";
-import { followerId, Registration } from "./registration.ts";
+import { type BrokerIdentity, followerId, Registration } from "./registration.ts";
 import { BrokerState } from "./state/broker-state.ts";
 import type { Topic } from "./state/entries.ts";
 
@@ -94,7 +94,7 @@ export class BrokerService {
 
   /** @param done is called once the broker is listening, or with the error. */
   start(done: (error?: Error) => void): void {
-    const { clock, wires, address, connectionsMax, nameServices, cluster, name, self } = this.options;
+    const { clock, wires, address, connectionsMax, nameServices } = this.options;
     this.listener = wires.listen(
       { address, protocol: remotingProtocol, connectionsMax },
       (connection) => this.broker.accept(connection),
@@ -103,26 +103,31 @@ export class BrokerService {
         this.storeHost.ip = this.listener?.ip?.() ?? this.storeHost.ip;
         this.broker.start();
         this.registrations = nameServices.map(
-          (service) =>
-            new Registration({ clock, network: wires }, service, () =>
-              this.drain.keepsRoute && !this.broker.isLeaderReady
-                ? undefined
-                : {
-                    cluster,
-                    name,
-                    address,
-                    node: self,
-                    id: this.broker.isLeaderReady ? 0 : followerId(self, this.options.group()?.nodes ?? []),
-                    term: this.broker.term,
-                    groupId: this.options.group()?.cluster,
-                    topics: this.routedTopics(),
-                  },
-            ),
+          (service) => new Registration({ clock, network: wires }, service, () => this.identity()),
         );
         this.openVipChannel();
         done();
       },
     );
+  }
+
+  private identity(): BrokerIdentity | undefined {
+    const { cluster, name, address, self, group } = this.options;
+    const { isLeaderReady, term } = this.broker;
+    if (this.drain.keepsRoute && !isLeaderReady) return undefined;
+    const nodes = group()?.nodes ?? [];
+    const id = followerId(self, nodes);
+    return {
+      cluster,
+      name,
+      address,
+      node: self,
+      id: isLeaderReady ? 0 : id,
+      followerId: nodes.length > 1 ? id : undefined,
+      term,
+      groupId: group()?.cluster,
+      topics: this.routedTopics(),
+    };
   }
 
   /** The topics as clients should see them. Without the default topic, producers do not try to create any. */

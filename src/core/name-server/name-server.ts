@@ -8,6 +8,7 @@ import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
 import { RemotingConnection, type RemotingResponse, refuse } from "../broker/protocol/remoting-server.ts";
 import { nameServerRules, name as nameShape } from "../broker/protocol/request-rules.ts";
 import { integer, jsonBody, optional, record, validEntries } from "../broker/protocol/shapes.ts";
+import { followerIdField } from "../broker/registration.ts";
 import { toJson } from "../broker/state/entries.ts";
 import { checkRegistered } from "../broker/state/invariants.ts";
 import type { Clock } from "../io/clock.ts";
@@ -55,6 +56,8 @@ interface Registered {
   readonly name: string;
   /** 0 for the leader of its group. */
   readonly id: number;
+  /** The id under which routes list a leader as well, because a consumer may have been redirected to it. */
+  readonly followerId: string | undefined;
   readonly address: string;
   /** Undefined for Apache's brokers and earlier releases. */
   readonly groupId: string | undefined;
@@ -323,6 +326,7 @@ export class NameServer {
       cluster,
       name,
       id,
+      followerId: fields[followerIdField],
       address,
       groupId,
       connection,
@@ -376,7 +380,12 @@ export class NameServer {
       return { code: responseCodes.noTopic, remark: `no broker has the topic ${topic.slice(0, 255)}` };
     const brokerDatas = holding.map(([name]) => {
       const brokers = groups.get(name) ?? [];
-      const brokerAddrs = Object.fromEntries(brokers.map(({ id, address }) => [id, address]));
+      const brokerAddrs = Object.fromEntries(
+        brokers.flatMap(({ id, followerId = id, address }) => [
+          [followerId, address],
+          [id, address],
+        ]),
+      );
       return { brokerAddrs, brokerName: name, cluster: brokers[0]?.cluster, enableActingMaster: false };
     });
     const queueDatas = holding.map(([brokerName, topics]) => {

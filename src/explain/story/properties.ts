@@ -351,9 +351,13 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A forwarded request is executed at most once, as its client, and in order.",
   },
+  "broker-lock": {
+    subject: "service",
+    sentence: "No client gets a queue lock while another relies on it.",
+  },
   "broker-drain": {
     subject: "service",
-    sentence: "Producers do not notice the planned stop of a broker.",
+    sentence: "Producers and consumers do not notice the planned stop of a broker.",
   },
   "queue-delivery": {
     subject: "service",

@@ -4,7 +4,7 @@ import { type Micros, millisecond } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { WireConnection } from "../../io/wire.ts";
 import { needsToRead } from "../access/needs.ts";
-import { type BrokerContext, noTopic, notLeader } from "../context.ts";
+import { type BrokerContext, noTopic } from "../context.ts";
 import { orElse } from "../index/message-index.ts";
 import { BrokerProperties } from "../protocol/broker-properties.ts";
 import { responseCodes } from "../protocol/codes.ts";
@@ -20,8 +20,10 @@ import { addsTags, type Filter, filterOfPull } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
 import type { RetryExchange } from "./retry-exchange.ts";
 import { Unacknowledged } from "./unacknowledged.ts";
+import type { PullRedirects } from "./pull-redirects.ts";
 
 interface Pull {
+  readonly fields: Fields;
   readonly group: string;
   /** A broadcasting consumer keeps its own progress. */
   readonly isBroadcast: boolean;
@@ -67,10 +69,11 @@ export class Pulls {
   private readonly context: BrokerContext;
   private readonly properties: BrokerProperties;
   private readonly waiting = new Map<string, Set<PendingPull>>();
-
+  private readonly redirects: PullRedirects;
   private readonly retries: RetryExchange;
 
-  constructor(context: BrokerContext, retries: RetryExchange) {
+  constructor(context: BrokerContext, retries: RetryExchange, redirects: PullRedirects) {
+    this.redirects = redirects;
     this.retries = retries;
     this.context = context;
     this.properties = new BrokerProperties(context.messaging);
@@ -85,6 +88,7 @@ export class Pulls {
     const filter = currentFilter();
     if (!("tags" in filter)) return reply(filter);
     const pull: Pull = {
+      fields,
       group: consumerGroup,
       isBroadcast: isBroadcasting(clients.on(connection), consumerGroup),
       topic,
@@ -155,7 +159,10 @@ export class Pulls {
 
   private offsetFields({ topic, queue }: Pull, next: number): Fields {
     const { state } = this.context;
-    return pullFields(state, state.queue(topic, queue), next);
+    return {
+      ...pullFields(state, state.queue(topic, queue), next),
+      suggestWhichBrokerId: this.redirects.ownId,
+    };
   }
 
   /**
@@ -272,12 +279,12 @@ export class Pulls {
       for (const pending of all) if (pending.connection === connection) this.forget(pending);
   }
 
-  /** Fails all waiting pulls, so that their clients go to the new leader. */
+  /** Sends the clients of all waiting pulls to the new leader. */
   close(): void {
     for (const all of this.waiting.values())
       for (const pending of all) {
         pending.timeout.cancel();
-        pending.reply(notLeader);
+        this.redirects.divert(pending.connection, pending.fields, pending.reply);
       }
     this.waiting.clear();
   }

@@ -22,6 +22,18 @@ export const forwardedCodes: ReadonlySet<number> = new Set([
   requests.deleteTopicInBroker,
 ]);
 
+/**
+ * What Apache's consumers send to the id 0 of their cached route, wherever they pull. A leader executes these for
+ * other members from format 4.
+ */
+export const forwardedConsumerCodes: ReadonlySet<number> = new Set([
+  requests.updateConsumerOffset,
+  requests.queryConsumerOffset,
+  requests.sendMessageBack,
+  requests.lockQueues,
+  requests.unlockQueues,
+]);
+
 /** Our own field in a response that came from another broker. It notifies a client that its route is out of date. */
 export const forwardedField = "quorumlogForwarded";
 

@@ -11,7 +11,7 @@ import type { ClientRequest } from "./frames.ts";
 export interface ForwardingHost {
   readonly self: NodeId;
   readonly clock: Clock;
-  group(): Pick<BrokerGroup, "leader" | "term"> | undefined;
+  group(): Pick<BrokerGroup, "leader" | "term" | "nodes"> | undefined;
   members(): MemberNetwork;
   /** Whether this broker is the leader, and its log accepts entries. */
   canExecute(): boolean;
@@ -27,7 +27,7 @@ const unreadable = refuse(
 
 /**
  * Executes a request as if its client had connected to this broker, so that the same code checks its account and
- * address. Its role was checked by the broker that saw its certificate, and `accept` serves only `forwardedCodes`.
+ * address. Its role was checked by the broker that saw its certificate, and `accept` serves only forwarded codes.
  */
 export function executeAsClient(
   host: ForwardingHost,

@@ -3,14 +3,17 @@ import type { Clock } from "../../io/clock.ts";
 import type { WireConnection } from "../../io/wire.ts";
 
 /** For how long Apache's clients cache a route. */
-const routeCacheTime: Micros = 30 * second;
+export const routeCacheTime: Micros = 30 * second;
 const silenceMin: Micros = second;
 /** A connected producer has left once it has been silent for this many of its longest recent pauses. */
 const pausesMax = 3;
 /** A pause is forgotten after this many times its length. */
 const pauseMemory = 4;
 
-/** Estimates whether producers will send to this broker again. Their connections stay open after they have left. */
+/**
+ * Estimates whether producers will send to this broker again, or consumers commit offsets. Their connections stay open
+ * after they have left.
+ */
 export class ProducerActivity {
   private readonly clock: Pick<Clock, "monotonic">;
   private readonly producers = new Map<WireConnection, { sentAt: Micros; pause: Micros }>();

@@ -276,6 +276,7 @@ export const nameServerRules: RequestRules = new Map([
       clusterName: name,
       brokerId: natural,
       quorumlogGroupId: optional(text(64)),
+      quorumlogFollowerId: optional(natural),
     }),
   ],
   [requests.unregisterBroker, rule("node", { brokerAddr: text(2 * nameBytesMax) })],

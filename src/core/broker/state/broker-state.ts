@@ -36,6 +36,7 @@ import {
 } from "./entries.ts";
 import { MemoryQueues } from "./format-1/memory-queues.ts";
 import { type GroupDeletion, GroupState, type GroupUpdate, type OffsetReset } from "./group-state.ts";
+import { LockTable } from "./lock-table.ts";
 import { movesGroups, Placement } from "./placement.ts";
 import { type Queue, Queues, queueKey } from "./queues.ts";
 import { Readers } from "./readers.ts";
@@ -79,6 +80,7 @@ export class BrokerState implements Application {
   readonly deliveries: Deliveries;
   readonly groups: GroupState;
   readonly transactions: TransactionTable = new TransactionTable(this.tables);
+  readonly locks: LockTable = new LockTable(this.tables);
   readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
   readonly scheduledRetries: ScheduledRetries = new ScheduledRetries(this.tables);
   readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
@@ -261,6 +263,8 @@ export class BrokerState implements Application {
         return void this.transactions.abort(fromJson(content));
       case kinds.checks:
         return void this.transactions.countChecks(fromJson(content));
+      case kinds.locks:
+        return void this.locks.apply(fromJson(content), this.position);
       case kinds.restore:
         return void this.clientOffsets.restored(fromJson<number>(content));
       default:

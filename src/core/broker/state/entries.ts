@@ -8,6 +8,7 @@ import type { Sweep } from "./delayed-messages.ts";
 import type { Receipt } from "./deliveries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
 import type { Delivery, DeliveryCopy } from "./open-deliveries.ts";
+import type { LockChange } from "./lock-table.ts";
 import type { QueueStart } from "./queues.ts";
 import type { Adoption, Take } from "./takes.ts";
 import type { Abort, Checks, Half } from "./transaction-table.ts";
@@ -116,6 +117,7 @@ export const kinds = {
   abort: 20,
   checks: 21,
   restore: 22,
+  locks: 23,
 } as const;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -208,6 +210,9 @@ export interface Postponement {
 }
 export const postponeEntry = (postponement: Postponement): Uint8Array =>
   entry(kinds.postpone, toJson(postponement));
+
+/** In format 4. */
+export const locksEntry = (change: LockChange): Uint8Array => entry(kinds.locks, toJson(change));
 
 export const abortEntry = (abort: Abort): Uint8Array => entry(kinds.abort, toJson(abort));
 export const checksEntry = (checks: Checks): Uint8Array => entry(kinds.checks, toJson(checks));

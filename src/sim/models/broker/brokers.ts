@@ -73,6 +73,7 @@ export class BrokerGroups implements SimService {
         last: -1,
         messages,
         waitingSince: new Map(),
+        seenGrants: new Map(),
         now: () => world.now() * setup.speed,
         refused: new Set(),
         initialModel: () => master?.expectedState(capacity) ?? new StateModel(capacity),

@@ -9,7 +9,12 @@ import { BrokerGroups } from "./brokers.ts";
 import { aboutGroup, codeName, groupName } from "./describe.ts";
 import { brokerPort, servicePort } from "./machines.ts";
 import { failureReporter } from "./monitor/violations.ts";
-import { produceWithCachedRoute, routeCacheTime, type SendResult } from "./workload/cached-routes.ts";
+import {
+  consumeWithCachedRoute,
+  produceWithCachedRoute,
+  routeCacheTime,
+  type SendResult,
+} from "./workload/cached-routes.ts";
 import { BrokerClient, noResponse } from "./workload/client.ts";
 import { pipelineSends, produceAtEveryBroker } from "./workload/stale-routes.ts";
 
@@ -27,7 +32,7 @@ const recoveryTime: Micros = 1_500 * millisecond;
 const pipelineTime: Micros = 300 * millisecond;
 
 /**
- * An operator restarts brokers under producers that cache their routes. There are no other faults, so every send must
+ * An operator restarts brokers under clients that cache their routes. There are no other faults, so every send must
  * succeed promptly, except with slow disks, and just after a kill, a pause or a stop of the whole group.
  */
 class PlannedStops extends BrokerGroups {
@@ -71,6 +76,7 @@ class PlannedStops extends BrokerGroups {
     // Together they stay below the simulated log's limit on pending appends.
     for (const topic of ["first", "second"]) this.produce(topic, topic === "first" ? 3 : 2, brief, cacheTime);
     this.produce("slow", 1, () => slowPause, routeCacheTime);
+    this.consume("first");
     produceAtEveryBroker(new BrokerClient(this.clients), () => this.isPausing, this.trackProducer());
     this.run.forwarding.onExecuted = ({ fields, body }) => {
       const send = `send ${new TextDecoder().decode(body)} to ${fields["b"]}`;
@@ -107,6 +113,19 @@ class PlannedStops extends BrokerGroups {
       cacheTime,
       sent: this.trackProducer(),
       completed,
+    });
+  }
+
+  /** The topic always has new messages. A broker that is missing from the route can be found only in the next one. */
+  private consume(topic: string): void {
+    const { world } = this;
+    let waitingSince = 0;
+    consumeWithCachedRoute(new BrokerClient(this.clients), topic, ({ code, knowsAll }) => {
+      const isRedirected = [...this.run.brokers.values()].every(({ replica }) => replica.model.format >= 4);
+      const waited = world.now() - Math.max(waitingSince, this.availableFrom);
+      if (code === responseCodes.success || !knowsAll || !isRedirected) waitingSince = world.now();
+      else if (waited > latencyMax && !this.clients.isFinished)
+        this.fail(`the consumer of ${topic} has received nothing for ${Math.round(waited / millisecond)} ms`);
     });
   }
 

@@ -10,6 +10,7 @@ import type {
 } from "../../../../core/broker/state/entries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../../core/broker/state/group-state.ts";
 import type { Adoption, Take } from "../../../../core/broker/state/takes.ts";
+import type { LockChange } from "../../../../core/broker/state/lock-table.ts";
 import type { Abort, Checks } from "../../../../core/broker/state/transaction-table.ts";
 import { type Fields, parse } from "./frames.ts";
 import { hash, type Message, readMessage } from "./messages.ts";
@@ -28,6 +29,7 @@ export type Command =
   | { readonly kind: "adoption"; readonly adoption: Adoption }
   | ({ readonly kind: "abort" } & Abort)
   | ({ readonly kind: "checks" } & Checks)
+  | ({ readonly kind: "locks" } & LockChange)
   | { readonly kind: "deleteTopic"; readonly name: string }
   | { readonly kind: "upgrade"; readonly format: 2 | 3 | 4 }
   | { readonly kind: "trim"; readonly trim: Trim }
@@ -79,6 +81,8 @@ export function readCommand(body: Uint8Array): Command {
       return { kind: "abort", ...parse<Abort>(content) };
     case 21:
       return { kind: "checks", ...parse<Checks>(content) };
+    case 23:
+      return { kind: "locks", ...parse<LockChange>(content) };
     default:
       return { kind: "barrier" };
   }

@@ -22,6 +22,7 @@ interface Member {
   readonly cluster: string;
   readonly name: string;
   readonly id: number;
+  readonly alias: string | undefined;
   readonly address: string;
   readonly groupId: string | undefined;
   readonly connection: object;
@@ -152,6 +153,7 @@ export class NameServerModel {
       cluster,
       name,
       id,
+      alias: fields["quorumlogFollowerId"],
       address,
       groupId,
       connection,
@@ -204,7 +206,11 @@ export class NameServerModel {
       ];
     });
     if (queueDatas.length === 0) return { code: 17 };
-    const brokerDatas = queueDatas.map(({ brokerName }) => this.describe(brokerName));
+    const brokerDatas = queueDatas.map(({ brokerName }) => {
+      const [group, [first]] = [this.describe(brokerName), this.membersOf(brokerName)];
+      const alias = first?.alias === undefined ? {} : { [first.alias]: first.address };
+      return { ...group, brokerAddrs: { ...alias, ...group.brokerAddrs } };
+    });
     const fields = this.groupIds(wantsIds ? queueDatas : []);
     return { code: 0, fields, json: { brokerDatas, queueDatas, filterServerTable: {} } };
   }

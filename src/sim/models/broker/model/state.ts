@@ -113,6 +113,8 @@ export class StateModel {
   private readonly deletedAt = new Map<string, readonly number[]>();
   /** In format 4: the last change that gave the message groups of each topic other queues. */
   readonly remappedAt: Map<string, number> = new Map();
+  /** In format 4: the last change of each queue lock, and its holder since then. */
+  readonly locks: Map<string, { readonly client?: string; readonly version: number }> = new Map();
   private scheduledCount = 0;
   readonly transactions: TransactionsModel = new TransactionsModel();
   expired = 0;
@@ -237,6 +239,8 @@ export class StateModel {
       case "checks":
         for (const [offset, checks] of command.due) this.transactions.count(offset, checks, command.nextAt);
         return undefined;
+      case "locks":
+        return void this.changeLocks(command, commitLogOffset);
       case "barrier":
         return undefined;
     }
@@ -287,6 +291,16 @@ export class StateModel {
     this.groups.delete(name);
     for (const table of cleansOffsets ? [this.offsets, this.resets, this.subscriptions] : [])
       for (const [key, { group }] of table) if (group === name) table.delete(key);
+  }
+
+  private changeLocks({ client, drops, takes }: Command & { readonly kind: "locks" }, at: number): void {
+    for (const [key, version] of drops)
+      if (this.locks.get(key)?.version === version) this.locks.set(key, { version: at });
+    for (const [key, version] of takes) {
+      const lock = this.locks.get(key);
+      if (lock?.client === undefined || lock.version === version)
+        this.locks.set(key, { client, version: at });
+    }
   }
 
   private updateTopic({ isForced, ...topic }: TopicUpdate, at: number): Outcome {

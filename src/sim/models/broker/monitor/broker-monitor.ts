@@ -24,13 +24,15 @@ import { ClientModel } from "./clients.ts";
 import { ConsumerModel } from "./consumers.ts";
 import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
 import { expectFilterCheck } from "./filters.ts";
-import { type ForwardingModel, forwardedRequests } from "./forwarding.ts";
+import { type ForwardingModel, isForwardable } from "./forwarding.ts";
 import { expectCounts } from "./group-counts.ts";
 import { IndexModel } from "./index-model.ts";
 import { type Expectation, MonitoredLink, type RequestObserver, type ServerModel } from "./link.ts";
+import { LockMonitor } from "./locks.ts";
 import { type AppendResult, LogTap, type Write } from "./log-tap.ts";
 import { PopModel } from "./pops.ts";
 import { expectIndexed, expectPull, expectQueueEntries, expectSearch, expectView } from "./reads.ts";
+import { withRedirects } from "./redirects.ts";
 import { RegistrationModel } from "./registrations.ts";
 import { ReplicaModel } from "./replica.ts";
 import { ReplyModel } from "./replies.ts";
@@ -105,6 +107,7 @@ export class BrokerMonitor implements ServerModel {
   private readonly clients: ClientModel;
   private readonly consumers: ConsumerModel;
   private readonly adoptions: AdoptionModel;
+  private readonly locks: LockMonitor;
   private readonly timers: TimerModel;
   private readonly retention: MessageRetentionModel;
   private readonly registrations: RegistrationModel;
@@ -193,6 +196,7 @@ export class BrokerMonitor implements ServerModel {
     );
     this.consumers = new ConsumerModel(this.context, this.requestsToClients);
     this.adoptions = new AdoptionModel(this.context);
+    this.locks = new LockMonitor(this.context);
     this.timers = new TimerModel(this.context);
     this.retention = new MessageRetentionModel(this.context);
     this.registrations = new RegistrationModel(this.context, () => ({
@@ -289,7 +293,7 @@ export class BrokerMonitor implements ServerModel {
       if (this.leads() && !this.isStopped)
         this.fail("broker-leadership", [aboutGroup], "the leader stops serving");
       this.stepDowns += 1;
-      for (const part of [this.consumers, ...this.pops.values()]) part.steppedDown();
+      for (const part of [this.locks, ...this.pops.values()]) part.steppedDown();
     }
     return isServing;
   }
@@ -297,13 +301,14 @@ export class BrokerMonitor implements ServerModel {
   private tick(): void {
     const isUnready = !this.isServing() && this.leads() && this.barriers === 0;
     this.unreadyTicks = isUnready ? this.unreadyTicks + 1 : 0;
-    // A leader whose barrier failed tries again after a second.
+    // A leader whose barrier failed tries again within a second.
     if (this.unreadyTicks > this.context.ticksFor(second))
       this.fail("broker-progress", [aboutGroup], "the leader does not start serving");
     for (const part of [...this.links, ...this.pops.values(), this.consumers, this.registrations])
       part.tick();
     this.clients.tick();
     this.adoptions.tick([...this.pops.values()].flatMap((pops) => pops.pollingGroup ?? []));
+    this.locks.tick();
     this.transactions.tick();
     this.indexModel.tick();
     // A legacy master's messages expire only once those that wait have been carried forward.
@@ -370,6 +375,8 @@ export class BrokerMonitor implements ServerModel {
           : "the group upgrades while a member runs an older version";
       case "postpone":
         return this.timers.release(commands);
+      case "locks":
+        return this.locks.proposed();
       case "offsets":
         return this.consumers.explain(first.offsets);
       case "take":
@@ -416,7 +423,9 @@ export class BrokerMonitor implements ServerModel {
   }
 
   diverts(link: MonitoredLink, { code }: Frame): boolean {
-    return !link.isForwarded && forwardedRequests.includes(code) && !this.service.broker.forwarder.isBypassed;
+    return (
+      !link.isForwarded && isForwardable(this.context, code) && !this.service.broker.forwarder.isBypassed
+    );
   }
 
   refusesSends(): boolean {
@@ -487,7 +496,11 @@ export class BrokerMonitor implements ServerModel {
   }
 
   expect(link: MonitoredLink, request: Frame): Expectation {
-    return withinOrigins(this.context, request, this.expectByNames(link, request));
+    const { context, options } = this;
+    const role = { followerId: options.followerId, isServed: !this.refusesAll(request.code) };
+    const usual = withinOrigins(context, request, this.expectByNames(link, request));
+    const isPull = request.code === requests.pullMessage || request.code === requests.litePullMessage;
+    return isPull ? withRedirects(context, request, role, usual) : usual;
   }
 
   /** The response if the caller may read every message of the topics that it may read. */
@@ -502,7 +515,7 @@ export class BrokerMonitor implements ServerModel {
       this.diverted.add(request);
       return expectDenial(context, request, false) ?? forwarding.divert(context, link, request);
     }
-    if (forwardedRequests.includes(code))
+    if (isForwardable(context, code))
       forwarding.executes(context, link, request, this.options.group()?.term ?? 0);
     const isApplied = Number(fields["offset"]) <= context.history.base + context.applied();
     const isServed = !this.refusesAll(code) || (code === requests.viewMessageById && isApplied);
@@ -539,6 +552,9 @@ export class BrokerMonitor implements ServerModel {
       case requests.pullMessage:
       case requests.litePullMessage:
         return expectPull(context, fields, link);
+      case requests.lockQueues:
+      case requests.unlockQueues:
+        return this.locks.expect(request);
       case requests.checkFilter:
         return expectFilterCheck(context, request);
       case requests.searchOffsetByTime:

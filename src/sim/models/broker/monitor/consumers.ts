@@ -1,8 +1,6 @@
-import { second } from "../../../../core/base/units.ts";
 import { aboutSubscription } from "../../../../core/broker/objects.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { OffsetCommit } from "../../../../core/broker/state/entries.ts";
-import { type LockRequest, lockKeys } from "../describe.ts";
 import { plainTopic } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
@@ -16,16 +14,14 @@ import type { Write } from "./log-tap.ts";
 import { offsetFields } from "./reads.ts";
 import { ResetModel } from "./resets.ts";
 
-const lockTime = 60 * second;
 const commitTicksMax = 2;
 
-/** The model of one broker's consumer groups: retry topics, queue locks and offset commits. */
+/** The model of one broker's consumer groups: retry topics and offset commits. */
 export class ConsumerModel {
   private readonly context: MonitorContext;
   private readonly calls: ClientCallModel;
   private readonly groups: ConsumerGroupModel;
   private readonly resets: ResetModel;
-  private readonly locks = new Map<string, { readonly client: string; readonly until: number }>();
   /** The last entry that had been applied when each connection last pulled each queue. */
   private readonly pulledAt = new WeakMap<MonitoredLink, Map<string, number>>();
   /** The commits that wait for their shared entry. */
@@ -65,9 +61,6 @@ export class ConsumerModel {
       case requests.getConsumerRunningInfo:
       case requests.consumeDirectly:
         return this.calls.expect(request);
-      case requests.lockQueues:
-      case requests.unlockQueues:
-        return this.lock(request);
       case requests.getConsumerGroup:
       case requests.getAllConsumerGroups:
       case requests.createConsumerGroup:
@@ -175,26 +168,6 @@ export class ConsumerModel {
     if (missing.length > 0)
       context.log.immediate.push({ commands: () => missing.map((topic) => ({ kind: "topic", topic })) });
     return { code: 0, fields: { IS_SUPPORT_HEART_BEAT_V2: "false", IS_SUB_CHANGE: "true" } };
-  }
-
-  private lock({ code, body }: Frame): Expected {
-    const request = parse<LockRequest>(body);
-    const [now, keys] = [this.context.monotonic(), lockKeys(request)];
-    const lockOKMQSet = request.mqSet.filter((_, at) => {
-      const key = keys[at] ?? "";
-      const lock = this.locks.get(key);
-      if (lock !== undefined && lock.until > now && lock.client !== request.clientId) return false;
-      this.locks.set(key, {
-        client: request.clientId,
-        until: code === requests.lockQueues ? now + lockTime : now,
-      });
-      return true;
-    });
-    return code === requests.lockQueues ? { code: 0, json: { lockOKMQSet } } : success;
-  }
-
-  steppedDown(): void {
-    this.locks.clear();
   }
 
   private commit(

@@ -10,13 +10,23 @@ import { mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { MonitoredLink, Pending } from "./link.ts";
 
-export const forwardedRequests: readonly number[] = [
+const producerRequests: readonly number[] = [
   requests.sendMessage,
   requests.sendMessageV2,
   requests.sendBatch,
   requests.endTransaction,
   requests.deleteTopicInBroker,
 ];
+const consumerRequests: readonly number[] = [
+  requests.updateConsumerOffset,
+  requests.queryConsumerOffset,
+  requests.sendMessageBack,
+  requests.lockQueues,
+  requests.unlockQueues,
+];
+
+export const isForwardable = (context: MonitorContext, code: number): boolean =>
+  producerRequests.includes(code) || (consumerRequests.includes(code) && context.state().format >= 4);
 
 interface Diverted {
   readonly request: Frame;

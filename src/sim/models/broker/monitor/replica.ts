@@ -4,6 +4,7 @@ import type { Micros } from "../../../../core/base/units.ts";
 import type { Capacity } from "../../../../core/broker/capacity.ts";
 import {
   aboutConsumerGroup,
+  aboutLock,
   aboutMessage,
   aboutQueue,
   aboutSubscription,
@@ -24,6 +25,7 @@ import { parse } from "../model/frames.ts";
 import type { GroupConfig } from "../model/groups.ts";
 import { type Message, sendKeyOf } from "../model/messages.ts";
 import { type Outcome, retained, type StateModel } from "../model/state.ts";
+import type { SeenGrant } from "./locks.ts";
 import type { Fail } from "./violations.ts";
 
 export interface Committed {
@@ -50,6 +52,8 @@ export interface History {
   readonly refused: Set<string>;
   /** When each transaction began to wait for a check, by "OFFSET CHECKS". */
   readonly waitingSince: Map<string, Micros>;
+  /** By the key of the queue lock. */
+  readonly seenGrants: Map<string, SeenGrant>;
   /** True time, at the speed of the brokers' clocks. */
   now(): Micros;
   initialModel(): StateModel;
@@ -121,6 +125,7 @@ function viewOfModel(model: StateModel): View {
   for (const [name, settings] of model.groups.settings) view[aboutConsumerGroup(name)] = settings;
   // In format 2 the schedule is in the index, and shows in the releases.
   for (const [at, due] of model.format === 1 ? model.delayed : []) view[aboutMessage(at)] = { due };
+  for (const [key, lock] of model.locks) if (lock.client !== undefined) view[aboutLock(key)] = lock;
   for (const [at, pending] of model.transactions.pending) view[aboutMessage(at)] = pending;
   return view;
 }
@@ -145,6 +150,7 @@ function viewOfState(state: BrokerState): View {
   addOffsets(view, resets, "reset");
   for (const [name, settings] of state.groups.settings) view[aboutConsumerGroup(name)] = settings;
   for (const [at, due] of state.formatOne?.schedule.save() ?? []) view[aboutMessage(at)] = { due };
+  for (const [key, grant] of state.locks.grants) view[aboutLock(key)] = grant;
   for (const [at, pending] of state.transactions.pending.entries()) view[aboutMessage(at)] = pending;
   return view;
 }

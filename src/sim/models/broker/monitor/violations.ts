@@ -12,8 +12,9 @@ const explanations = {
   "broker-leadership": "A broker serves only as the leader, after it has applied all earlier entries.",
   "broker-forwarding":
     "A forwarded request is executed at most once, unchanged, as its client, and in the order of its connection.",
+  "broker-lock": "No client gets a queue lock while another relies on it, whichever broker leads.",
   "broker-drain":
-    "A planned stop fails no send and delays none by a second. A broker exits once its clients have left.",
+    "A planned stop fails no send, and delays no send and no consumer by a second. A broker exits once its clients have left.",
   "broker-registration": "A broker's registration states its current role, term and topics.",
   "rebalance-notification":
     "When a consumer joins or leaves a group, exactly the group's members are notified.",
