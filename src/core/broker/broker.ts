@@ -22,10 +22,12 @@ import {
   type StoppedGroup,
   stoppedGroupsOf,
 } from "./consume/group-counts.ts";
+import { ParkedLeases } from "./consume/parked-leases.ts";
 import { Pops } from "./consume/pops.ts";
 import { PullRedirects } from "./consume/pull-redirects.ts";
 import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
+import { receiptOf } from "./consume/receipts.ts";
 import { RetryExchange } from "./consume/retry-exchange.ts";
 import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
@@ -52,7 +54,7 @@ import { RemotingConnection, type Reply, refuse } from "./protocol/remoting-serv
 import { brokerRules, receiptFields } from "./protocol/request-rules.ts";
 import { type BrokerGroup, BrokerLog, type LegacyLog } from "./raft-log.ts";
 import type { BrokerState } from "./state/broker-state.ts";
-import { deleteTopicEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
+import { deleteTopicEntry, receiptEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
 import { TransactionChecks } from "./transactions/transaction-checks.ts";
 import { Transactions } from "./transactions/transactions.ts";
 
@@ -122,6 +124,7 @@ export class Broker {
   private readonly redirects: PullRedirects;
   private readonly pops: Pops;
   private readonly deadLetters: DeadLetters;
+  private readonly parked: ParkedLeases;
   private readonly consumers: ConsumerGroups;
   private readonly locks: QueueLocks;
   private readonly leaderWork: LeaderWork;
@@ -172,6 +175,12 @@ export class Broker {
     this.pulls = new Pulls(this.context, retries, this.redirects);
     this.pops = new Pops(this.context, this.sends, retries);
     this.deadLetters = new DeadLetters(this.context, this.sends);
+    this.parked = new ParkedLeases(clock, (fields) =>
+      log.append(
+        [receiptEntry({ ...receiptOf(fields, state), until: Math.floor(clock.wall() / millisecond) })],
+        () => undefined,
+      ),
+    );
     this.locks = new QueueLocks(this.context);
     this.rebuilder = new IndexRebuilder(this.context);
     this.leaderWork = new LeaderWork(this.context, this.rebuilder);
@@ -318,6 +327,7 @@ export class Broker {
     this.transactionChecks.stop();
     this.pulls.close();
     this.pops.close();
+    this.parked.clear();
   }
 
   private checkRole(): void {
@@ -388,14 +398,22 @@ export class Broker {
     return new RemotingConnection(client, {
       rules: forwardedRules,
       authenticate: (command) => this.options.access?.authenticate(command, client.remote.host),
-      handle: (request, reply) => this.execute(client, request, reply),
+      handle: (request, reply) => {
+        if (request.code === requests.updateConsumerOffset) this.consumers.forwarded.add(client);
+        this.execute(client, request, reply);
+      },
       onClosed: () => undefined,
     });
   }
 
+  private isForwardable(connection: WireConnection, { code, fields }: RemotingCommand): boolean {
+    if (!forwardedConsumerCodes.has(code) || this.options.state.format < 4) return forwardedCodes.has(code);
+    return code !== requests.updateConsumerOffset || this.consumers.isLiveCommit(connection, fields);
+  }
+
   private handle(connection: WireConnection, origin: Origin, request: RemotingCommand, reply: Reply): void {
     const { code } = request;
-    if (forwardedCodes.has(code) || (forwardedConsumerCodes.has(code) && this.options.state.format >= 4)) {
+    if (this.isForwardable(connection, request)) {
       // Only our own clients name a group by its id.
       if (request.code !== requests.deleteTopicInBroker)
         this.producers.sent(connection, request.fields[groupIdFields.id] === undefined);
@@ -447,9 +465,13 @@ export class Broker {
         return this.pulls.pull(connection, fields, reply);
       case requests.popMessage:
       case requests.withdrawPop:
+        return this.pops.handle(connection, request, reply);
       case requests.ackMessage:
       case requests.changeInvisibleTime:
+        this.parked.used(fields);
         return this.pops.handle(connection, request, reply);
+      case requests.listParkedLeases:
+        return reply({ body: toJson(this.parked.list(fields)) });
       case requests.lockQueues:
       case requests.unlockQueues:
         return this.locks.handle(request, reply);

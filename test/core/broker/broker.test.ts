@@ -44,7 +44,8 @@ describe("a leading broker", () => {
     expect(code()).to.equal(0);
     const { fired } = broker.clock;
     broker.clock.pass(10 * second);
-    expect(broker.clock.fired - fired).to.be.below(100);
+    // Half of them are the checks of its role.
+    expect(broker.clock.fired - fired).to.be.below(200);
   });
 
   it("does not start serving if it is stopped while its barrier entry is in flight", () => {

@@ -84,6 +84,8 @@ const brokerSamples: readonly Sample[] = [
   [requests.changeInvisibleTime, { fields: { ...receipt, retry: "true" } }],
   [requests.replayDeadLetter, { fields: receipt }],
   [requests.getGroupCounts, { fields: receipt }],
+  [requests.changeInvisibleTime, { fields: { ...receipt, parkedFor: "c", attemptId: "a" } }],
+  [requests.listParkedLeases, { fields: { ...receipt, parkedFor: "c" } }],
   [requests.ackMessage, { fields: receipt }],
   [requests.sendMessageBack, { fields: { ...receipt, extraInfo: "0:1:1" } }],
   [

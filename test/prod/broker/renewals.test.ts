@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { LogError } from "#core/base/errors";
 import { Renewals } from "#prod/broker/proxy/renewals";
 
 const second = 1_000;
@@ -28,10 +29,10 @@ describe("messages that push consumers are processing", () => {
     const { asked, held } = message("a");
     renewals.connected("a");
     renewals.add(held, 0);
-    await pass(renewals, 0, 45 * second);
+    await pass(renewals, 0, 25 * second);
     expect(asked, "not yet").to.deep.equal([]);
-    await pass(renewals, 50 * second, 5 * minute);
-    expect(asked).to.deep.equal(new Array(6).fill(minute));
+    await pass(renewals, 30 * second, 5 * minute);
+    expect(asked).to.deep.equal(new Array(10).fill(minute));
     await pass(renewals, 5 * minute, 181 * minute);
     expect(asked.at(-1), "it is stuck").to.equal(second);
     const { length } = asked;
@@ -64,8 +65,47 @@ describe("messages that push consumers are processing", () => {
     renewals.add(late.held, 0, inFlight);
     renewals.add(received.held, 0, last);
     renewals.begin("a", "another id", 0);
-    await pass(renewals, 0, minute);
+    await pass(renewals, 0, 30 * second);
     expect([lost.asked, late.asked, received.asked]).to.deep.equal([[second], [second], [minute]]);
+  });
+
+  it("are renewed again after a renewal has failed", async () => {
+    const renewals = new Renewals();
+    let calls = 0;
+    const hold = async () => calls++ > 0 || Promise.reject(new LogError("unavailable", "no leader"));
+    renewals.connected("a");
+    renewals.add({ ...message("a").held, hold }, 0);
+    await pass(renewals, 0, 55 * second);
+    expect(calls).to.equal(2);
+  });
+
+  it("are parked for the rest of their three hours by a stopping proxy, also if they arrive later", async () => {
+    const renewals = new Renewals();
+    const [early, late] = ["a", "b"].map((client) => message(client));
+    for (const client of ["a", "b"]) renewals.connected(client);
+    renewals.add(early.held, 0);
+    await renewals.park(() => 20 * second);
+    renewals.add(late.held, 21 * second);
+    expect(renewals.isBusy).to.equal(true);
+    await pass(renewals, 21 * second, 5 * minute);
+    expect([early.asked, late.asked]).to.deep.equal([[180 * minute - 20 * second], [180 * minute]]);
+  });
+
+  it("are adopted with their age, unless they were settled meanwhile or their response was lost", async () => {
+    const renewals = new Renewals();
+    const [kept, failed, lost] = ["kept", "failed", "lost"].map((receipt) => {
+      const { asked, held } = message("a");
+      return { asked, parked: { ...held, receipt, attemptId: receipt, remainingMs: 40 * second } };
+    });
+    renewals.connected("a");
+    renewals.begin("a", "lost", 0);
+    const fetch = async () => [kept, failed, lost].map(({ parked }) => parked);
+    await Promise.all([
+      renewals.adopt({ client: "a", subscription: "s" }, fetch, () => 0),
+      renewals.end("failed"),
+    ]);
+    await pass(renewals, 0, 5 * minute);
+    expect([kept.asked, failed.asked, lost.asked]).to.deep.equal([[minute, minute, second], [], [second]]);
   });
 
   it("are redelivered soon after their consumer has left, but not if it merely reconnects", async () => {
@@ -80,7 +120,7 @@ describe("messages that push consumers are processing", () => {
     renewals.connected("stays");
     renewals.terminated("ends");
     expect(ends?.asked).to.deep.equal([second]);
-    await pass(renewals, 0, 30 * second);
+    await pass(renewals, 0, 25 * second);
     expect([stays?.asked, goes?.asked]).to.deep.equal([[], [second]]);
   });
 });

@@ -103,6 +103,7 @@ const accessByCode: ReadonlyMap<number, Access> = new Map([
     requests.getGroupCounts,
     (request) => (request.fields["topic"] === undefined ? adminOnly : subscriber)(request),
   ],
+  [requests.listParkedLeases, consumer],
   [
     requests.sendMessageBack,
     (request) => (request.fields["extraInfo"] === undefined ? member : consumer)(request),

@@ -24,6 +24,8 @@ export class ConsumerGroups {
   private readonly offsets: ConsumerOffsets;
   private readonly resets: OffsetResets;
   private readonly stale: StalePositions;
+  /** The connections that carry a held or forwarded commit. */
+  readonly forwarded: WeakSet<WireConnection> = new WeakSet();
 
   constructor(context: BrokerContext, queries: MessageQueries) {
     this.context = context;
@@ -115,7 +117,13 @@ export class ConsumerGroups {
     }
   }
 
+  /** Whether a commit is a running consumer's. Only its own broker can tell, so it forwards no others. */
+  isLiveCommit(connection: WireConnection, fields: Fields): boolean {
+    return this.isConsumer(connection, fields) && !this.stale.isStale(connection, fields);
+  }
+
   private isConsumer(connection: WireConnection, fields: Fields): boolean {
+    if (this.forwarded.has(connection)) return true;
     const isMember = this.context.clients.on(connection)?.consumerGroups.has(fields["consumerGroup"] ?? "");
     return isMember === true || this.stale.hasPulled(connection, fields);
   }

@@ -18,9 +18,9 @@ import { respondAfter } from "../steps.ts";
 import { isBroadcasting } from "./clients.ts";
 import { addsTags, type Filter, filterOfPull } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
+import type { PullRedirects } from "./pull-redirects.ts";
 import type { RetryExchange } from "./retry-exchange.ts";
 import { Unacknowledged } from "./unacknowledged.ts";
-import type { PullRedirects } from "./pull-redirects.ts";
 
 interface Pull {
   readonly fields: Fields;

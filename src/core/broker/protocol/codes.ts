@@ -86,6 +86,8 @@ export const requests = {
   pollTransactionChecks: 290_039,
   /** Not RocketMQ's: the proxy ends a waiting pop, because its consumer has left. */
   withdrawPop: 290_040,
+  /** Not RocketMQ's: the proxy fetches the messages that a push consumer was processing when its last proxy stopped. */
+  listParkedLeases: 290_045,
   /** Not RocketMQ's: makes a popped dead letter available to its group again. */
   replayDeadLetter: 290_050,
   /** Not RocketMQ's: how many messages of each group and topic are waiting, in flight, retrying and dead. */

@@ -55,6 +55,9 @@ const receipt = {
   consumerGroup: groupName,
   topic: name,
   extraInfo: matching(isReceipt, "a receipt, QUEUE:OFFSET:ATTEMPT"),
+  // See `ParkedLeases`. Releases up to 0.4 ignore both.
+  parkedFor: optional(name),
+  attemptId: optional(name),
 };
 export const receiptFields: Shape<unknown> = record(receipt);
 
@@ -171,6 +174,7 @@ const brokerRequests: RequestRules = new Map([
   ],
   [requests.replayDeadLetter, rule("read", receipt, responseCodes.illegalMessage)],
   [requests.getGroupCounts, rule("read", { topic: optional(name) })],
+  [requests.listParkedLeases, rule("read", { consumerGroup: groupName, topic: name, parkedFor: name })],
   [requests.ackMessage, rule("read", receipt, responseCodes.staleReceipt)],
   [
     requests.changeInvisibleTime,

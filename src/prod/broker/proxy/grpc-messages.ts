@@ -1,8 +1,11 @@
 import { LogError } from "../../../core/base/errors.ts";
+import type { ParkedLease } from "../../../core/broker/consume/parked-leases.ts";
+import { nameBytesMax } from "../../../core/broker/limits.ts";
 import { deadLetterTopicOf, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../../../core/broker/protocol/message.ts";
 import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { isReceipt } from "../../../core/broker/protocol/request-rules.ts";
+import { fromJson } from "../../../core/broker/state/entries.ts";
 import { asFault } from "../../../core/io/faults.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
@@ -30,7 +33,14 @@ import {
   type Time,
   timeOf,
 } from "./message-format.ts";
-import { type Attempt, type InvisibleMessage, Renewals, redeliveryMs, renewalPeriodMs } from "./renewals.ts";
+import {
+  type Attempt,
+  type InvisibleMessage,
+  type ParkedMessage,
+  Renewals,
+  redeliveryMs,
+  renewalPeriodMs,
+} from "./renewals.ts";
 
 export interface ReceiveRequest extends FromCaller {
   readonly group: Named;
@@ -52,6 +62,8 @@ export interface SettleRequest extends FromCaller {
   /** `GROUP QUEUE:OFFSET:ATTEMPT`. */
   readonly receiptHandle: string;
   readonly invisibleDuration?: Time | null;
+  /** Added by a stopping proxy. */
+  readonly parking?: Fields | undefined;
 }
 
 export interface AckRequest extends FromCaller {
@@ -187,11 +199,33 @@ export class GrpcMessages {
   }
 
   private invisibleMessage(delivery: SettleRequest, client: string): InvisibleMessage {
-    const hold = async (ms: number): Promise<boolean> => {
-      const request = { ...delivery, invisibleDuration: timeOf(ms) };
-      return (await this.sendReceipt(requests.changeInvisibleTime, request)).code === codes.ok;
+    const hold: InvisibleMessage["hold"] = async (ms, parked) => {
+      const parking = parked && { parkedFor: asName(client), attemptId: asName(parked.attemptId) };
+      const request = { ...delivery, invisibleDuration: timeOf(ms), parking };
+      const { code, message } = await this.sendReceipt(requests.changeInvisibleTime, request);
+      if (code === codes.ok || code === codes.staleReceipt) return code === codes.ok;
+      throw new LogError("unavailable", message);
     };
     return { client, receipt: receiptKey(delivery), hold };
+  }
+
+  /** Continues to renew the messages that a push consumer received from one broker group through another proxy. */
+  adopt(request: Omit<SettleRequest, "receiptHandle">, client: string, broker: string): Promise<void> {
+    const { group, topic, caller } = request;
+    const fields = { consumerGroup: group.name, topic: topic.name, parkedFor: asName(client) };
+    const fetch = async (): Promise<readonly ParkedMessage[]> => {
+      const list = { code: requests.listParkedLeases, fields, caller };
+      const answer = await this.routes.sendToLeader(topic.name, routeNamed(broker), list, leaderTimeouts);
+      // A broker of release 0.4 keeps the messages invisible without a proxy.
+      if (answer.code === responseCodes.unknownRequest) return [];
+      if (answer.code !== responseCodes.success) throw new LogError("unavailable", statusOf(answer).message);
+      return fromJson<ParkedLease[]>(answer.body).map((lease) => {
+        const receiptHandle = receiptHandleOf({ group: broker, receipt: lease.receipt });
+        return { ...lease, ...this.invisibleMessage({ group, topic, caller, receiptHandle }, client) };
+      });
+    };
+    const subscription = `${group.name} ${topic.name} ${broker}`;
+    return this.renewals.adopt({ client, subscription }, fetch, () => performance.now());
   }
 
   /** Reports the outcome of a delivery, and stops renewing it. */
@@ -211,6 +245,7 @@ export class GrpcMessages {
       consumerGroup: group.name,
       topic: topic.name,
       extraInfo,
+      ...request.parking,
       invisibleTime: String(msOf(invisibleDuration)),
       ...(isRetry && { retry: "true" }),
     };
@@ -260,6 +295,9 @@ export class GrpcMessages {
     return { status: await this.settle(requests.sendMessageBack, request) };
   }
 }
+
+/** Ids are ASCII, and far shorter. */
+const asName = (id: string): string => id.slice(0, nameBytesMax);
 
 const receiptsOf = ({ fields }: RemotingCommand): string[] => (fields["receipts"] ?? "").split(" ");
 

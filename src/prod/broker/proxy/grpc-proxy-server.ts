@@ -94,9 +94,10 @@ export class GrpcProxyServer {
     clearTimeout(this.timer);
     this.unwatch();
     await this.monitor.drain(new SystemClock(new Turns()), {
-      handOver: (done) => (this.isListening ? void this.withdraw().then(done) : done()),
+      handOver: (done) =>
+        this.isListening ? void Promise.all([this.withdraw(), this.proxy.handOver()]).then(done) : done(),
       stopAccepting: () => this.proxy.stopAccepting(),
-      isBusy: () => this.proxy.calls.inFlight > 0,
+      isBusy: () => this.proxy.isBusy,
     });
     await Promise.all([this.proxy.stop(), this.client.close()]);
     this.monitor.close();

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from "node:http2";
 import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { BrokerAcl } from "../../../core/broker/access/acl.ts";
 import { defaultMessaging } from "../../../core/broker/messaging-settings.ts";
-import { permissions } from "../../../core/broker/protocol/codes.ts";
+import { isGroupName, permissions } from "../../../core/broker/protocol/codes.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
 import type { Permission } from "../../../core/io/wire.ts";
 import { hostsOf } from "../../grpc/grpc-acceptor.ts";
@@ -13,7 +13,7 @@ import { addReportService } from "../../report/report-service.ts";
 import { clientRefusal } from "../../tls/access-control.ts";
 import type { ServerTls } from "../../tls/tls-files.ts";
 import { type Contained, logContained } from "../../wire/contained-log.ts";
-import { callerFields } from "../access/grpc-access.ts";
+import { callerFields, type FromCaller } from "../access/grpc-access.ts";
 import { BrokerRoutes } from "./broker-routes.ts";
 import { clientOf, GrpcCalls, type Handler } from "./grpc-calls.ts";
 import { GrpcMessages } from "./grpc-messages.ts";
@@ -182,13 +182,33 @@ export class GrpcProxy {
     return { status: ok, messageQueues };
   }
 
-  private async assignment({ topic, endpoints }: { topic: Named; endpoints: Endpoints }): Promise<object> {
+  /** Push consumers ask for this every few seconds, even while they are too busy to receive. */
+  private async assignment(
+    {
+      topic,
+      group,
+      endpoints,
+      caller,
+    }: { topic: Named; group: Named | null; endpoints: Endpoints } & FromCaller,
+    client: string,
+  ): Promise<object> {
     const routes = await this.routes.routes(topic.name);
+    if (group !== null && isGroupName(group.name))
+      for (const { name } of routes) void this.messages.adopt({ topic, group, caller }, client, name);
     // With queue id -1, the broker serves each consumer from all queues.
     const assignments = routes.map(({ name, perm }) => ({
       messageQueue: { topic, id: -1, permission: permissionOf(perm), broker: { name, id: 0, endpoints } },
     }));
     return { status: ok, assignments };
+  }
+
+  /** Keeps the messages that push consumers are processing invisible after this proxy has stopped. */
+  handOver(): Promise<void> {
+    return this.messages.renewals.park(() => performance.now());
+  }
+
+  get isBusy(): boolean {
+    return this.calls.inFlight > 0 || this.messages.renewals.isBusy;
   }
 
   /** Asks the clients to make their next calls elsewhere, and ends their long polls. */

@@ -1,5 +1,7 @@
+import type { ParkedLease } from "../../../core/broker/consume/parked-leases.ts";
 import { asFault } from "../../../core/io/faults.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
+import { ok, runConcurrently } from "./grpc-status.ts";
 
 /** A message that a push consumer is processing. */
 export interface InvisibleMessage {
@@ -10,30 +12,50 @@ export interface InvisibleMessage {
   /**
    * Asks the broker to extend the invisibility period. @returns false if the message was redelivered to
    * another consumer.
+   * @param parking is given if another proxy must continue the renewals.
+   * @throws LogError if it may succeed later.
    */
-  readonly hold: (ms: number) => Promise<boolean>;
+  readonly hold: (ms: number, parking?: Pick<ParkedLease, "attemptId">) => Promise<boolean>;
+}
+
+/** A message that another proxy has parked. */
+export type ParkedMessage = InvisibleMessage & Omit<ParkedLease, "receipt">;
+
+interface Client {
+  /** The number of its open telemetry streams. */
+  readonly open: number;
+  readonly disconnectedAt: number;
+  /** The subscriptions whose parked messages have been fetched, or are being fetched, since it last connected. */
+  readonly adopted: Set<string>;
 }
 
 interface Renewed extends InvisibleMessage {
   readonly since: number;
+  readonly attemptId: string;
   until: number;
   inFlight: Promise<void> | undefined;
 }
 
 /** One receive call of a push consumer. */
 export interface Attempt {
+  readonly id: string;
   readonly startedAt: number;
   readonly receipts: string[];
   /** The client has repeated the call, so it will never process the response. */
   isAbandoned: boolean;
+  /** Another proxy has served it. */
+  readonly isAdopted?: boolean;
 }
 
 /** Push consumers specify no invisibility period, so their messages are renewed repeatedly for this long. */
 export const renewalPeriodMs = 60_000;
-const renewBeforeMs = 10_000;
+/** Leaves time for an election, and for several attempts. */
+const renewBeforeMs = 30_000;
 export const renewalCheckMs = 5_000;
 /** A consumer that takes this long over a message is considered stuck, and the message is redelivered. */
 const processingMsMax = 3 * 3_600_000;
+/** Per client. */
+const subscriptionsMax = 4_096;
 /** How long a disconnected client has to reconnect. */
 const reconnectMsMax = 15_000;
 /** The delay before the messages of a terminated client are redelivered. */
@@ -42,8 +64,11 @@ export const redeliveryMs = 1_000;
 /** Keeps messages invisible while their push consumers are connected and still processing them. */
 export class Renewals {
   private readonly held = new Map<string, Renewed>();
-  /** For each client, the number of open telemetry streams and the time of the last disconnect. */
-  private readonly clients = new Map<string, { open: number; disconnectedAt: number }>();
+  private readonly clients = new Map<string, Client>();
+  /** For each adoption in flight, the receipts that consumers have settled since it began. */
+  private readonly adoptions = new Set<Set<string>>();
+  /** Set once the proxy is stopping. A renewal then lasts to the end of the longest processing time. */
+  private isParking = false;
   /** By client and attempt id. */
   private readonly attempts = new Map<string, Attempt>();
   private readonly tasks: TaskHealth | undefined;
@@ -69,7 +94,7 @@ export class Renewals {
       const message = this.held.get(receipt);
       if (message !== undefined) this.release(message);
     }
-    const attempt = { startedAt: now, receipts: [], isAbandoned: false };
+    const attempt = { id: attemptId, startedAt: now, receipts: [], isAbandoned: false };
     if (this.clients.has(client)) this.attempts.set(key, attempt);
     return attempt;
   }
@@ -79,11 +104,27 @@ export class Renewals {
     if (attempt?.isAbandoned) return this.release(message);
     if (!this.clients.has(message.client)) return;
     attempt?.receipts.push(message.receipt);
-    this.held.set(message.receipt, {
+    const renewed = {
       ...message,
+      attemptId: attempt?.id ?? "",
       since: now,
       until: now + renewalPeriodMs,
       inFlight: undefined,
+    };
+    this.held.set(message.receipt, renewed);
+    if (this.isParking) void this.renewNow(renewed, now);
+  }
+
+  /** Hands the messages over to the brokers, because this proxy is stopping. Later ones follow as they are added. */
+  async park(now: () => number): Promise<void> {
+    this.isParking = true;
+    await runConcurrently([...this.held.values()], async (message) => {
+      await message.inFlight;
+      // The first attempt may have met an election.
+      for (let attempt = 0; attempt < 2; attempt++)
+        if (this.held.has(message.receipt) && message.until < message.since + processingMsMax)
+          await this.renewNow(message, now());
+      return ok;
     });
   }
 
@@ -91,22 +132,76 @@ export class Renewals {
     return this.held.has(receipt);
   }
 
+  /** Whether a renewal is in flight. */
+  get isBusy(): boolean {
+    for (const { inFlight } of this.held.values()) if (inFlight !== undefined) return true;
+    return false;
+  }
+
+  /**
+   * Continues the renewals that another proxy has parked, once for each connection and subscription of a client. That
+   * proxy has parked them before it closed the client's telemetry stream.
+   */
+  async adopt(
+    { client, subscription }: { readonly client: string; readonly subscription: string },
+    fetch: () => Promise<readonly ParkedMessage[]>,
+    now: () => number,
+  ): Promise<void> {
+    const adopted = this.clients.get(client)?.adopted;
+    if (adopted === undefined || adopted.has(subscription) || adopted.size >= subscriptionsMax) return;
+    const settled = new Set<string>();
+    adopted.add(subscription);
+    this.adoptions.add(settled);
+    try {
+      for (const message of await fetch())
+        if (!settled.has(message.receipt) && !this.held.has(message.receipt)) this.resume(message, now());
+    } catch (error) {
+      adopted.delete(subscription);
+      this.failed(error);
+    } finally {
+      this.adoptions.delete(settled);
+    }
+  }
+
+  /** The first renewal tells the broker that its consumer has returned. */
+  private resume({ remainingMs, ...message }: ParkedMessage, now: number): void {
+    const { client, attemptId: id, receipt } = message;
+    const key = `${client} ${id}`;
+    const attempt = this.attempts.get(key) ?? {
+      id,
+      startedAt: now,
+      receipts: [],
+      isAbandoned: false,
+      isAdopted: true,
+    };
+    // The client has repeated the call here, so the other proxy's response was lost.
+    if (attempt.isAdopted !== true) return this.release(message);
+    if (id !== "") this.attempts.set(key, attempt);
+    attempt.receipts.push(receipt);
+    const since = now + remainingMs - processingMsMax;
+    const renewed = { ...message, since, until: now, inFlight: undefined };
+    this.held.set(receipt, renewed);
+    void this.renewNow(renewed, now);
+  }
+
   /** Stops renewing, because the consumer is settling the message. */
   async end(receipt: string): Promise<void> {
     const message = this.held.get(receipt);
     this.held.delete(receipt);
+    for (const settled of this.adoptions) settled.add(receipt);
     // A renewal that reached the broker later would override the consumer's request.
     await message?.inFlight;
   }
 
   connected(client: string): void {
     const known = this.clients.get(client);
-    this.clients.set(client, { open: (known?.open ?? 0) + 1, disconnectedAt: 0 });
+    this.clients.set(client, { open: (known?.open ?? 0) + 1, disconnectedAt: 0, adopted: new Set() });
   }
 
   disconnected(client: string, now: number): void {
     const known = this.clients.get(client);
-    if (known !== undefined) this.clients.set(client, { open: known.open - 1, disconnectedAt: now });
+    if (known !== undefined)
+      this.clients.set(client, { ...known, open: known.open - 1, disconnectedAt: now });
   }
 
   /** The client announced its termination. */
@@ -129,7 +224,7 @@ export class Renewals {
     for (const message of this.held.values()) {
       if (!this.clients.has(message.client) || now - message.since > processingMsMax) this.release(message);
       else if (message.until - now <= renewBeforeMs && message.inFlight === undefined)
-        message.inFlight = this.renew(message, now);
+        void this.renewNow(message, now);
     }
     // No receive call lasts as long as a renewal period.
     for (const [key, { startedAt, receipts }] of this.attempts)
@@ -137,9 +232,17 @@ export class Renewals {
         this.attempts.delete(key);
   }
 
+  private renewNow(message: Renewed, now: number): Promise<void> {
+    message.inFlight = this.renew(message, now);
+    return message.inFlight;
+  }
+
   private async renew(message: Renewed, now: number): Promise<void> {
+    const { isParking } = this;
+    const until = isParking ? message.since + processingMsMax : now + renewalPeriodMs;
+    const parking = isParking ? { attemptId: message.attemptId } : undefined;
     try {
-      if (await message.hold(renewalPeriodMs)) message.until = now + renewalPeriodMs;
+      if (await message.hold(Math.max(0, Math.round(until - now)), parking)) message.until = until;
       else this.held.delete(message.receipt);
     } catch (error) {
       // The next check retries. If that is too late, the broker redelivers the message.

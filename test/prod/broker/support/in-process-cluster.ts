@@ -35,8 +35,11 @@ export class InProcessCluster {
   /** Stops the broker's clock. */
   isPaused = false;
   private client: Client | undefined;
+  private readonly tick: number;
 
-  constructor(tls?: WireTls, access: InProcessCluster["access"] = {}) {
+  /** @param tick the microseconds that pass for the broker in each millisecond. */
+  constructor(tls?: WireTls, access: InProcessCluster["access"] = {}, tick = 200_000) {
+    this.tick = tick;
     this.access = access;
     this.tls = tls;
   }
@@ -47,7 +50,7 @@ export class InProcessCluster {
     addresses.names = await this.listen(remotingProtocol, (connection) => names.accept(connection));
     addresses.broker = await this.listen(remotingProtocol, (connection) => broker.accept(connection));
     // Makes long polls expire quickly.
-    const ticks = setInterval(() => this.isPaused || broker.clock.pass(200_000), 1);
+    const ticks = setInterval(() => this.isPaused || broker.clock.pass(this.tick), 1);
     const endpoint = new GrpcProxy(
       [addresses.names],
       tls,

@@ -9,8 +9,8 @@ import type {
   Trim,
 } from "../../../../core/broker/state/entries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../../core/broker/state/group-state.ts";
-import type { Adoption, Take } from "../../../../core/broker/state/takes.ts";
 import type { LockChange } from "../../../../core/broker/state/lock-table.ts";
+import type { Adoption, Take } from "../../../../core/broker/state/takes.ts";
 import type { Abort, Checks } from "../../../../core/broker/state/transaction-table.ts";
 import { type Fields, parse } from "./frames.ts";
 import { hash, type Message, readMessage } from "./messages.ts";

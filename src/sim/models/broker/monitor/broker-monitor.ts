@@ -422,10 +422,13 @@ export class BrokerMonitor implements ServerModel {
     return (!this.isServing() || this.service.broker.isHandingOver) && !followerRequests.includes(code);
   }
 
-  diverts(link: MonitoredLink, { code }: Frame): boolean {
-    return (
-      !link.isForwarded && isForwardable(this.context, code) && !this.service.broker.forwarder.isBypassed
-    );
+  diverts(link: MonitoredLink, request: Frame): boolean {
+    return !link.isForwarded && this.mayForward(link, request) && !this.service.broker.forwarder.isBypassed;
+  }
+
+  private mayForward(link: MonitoredLink, { code, fields }: Frame): boolean {
+    if (!isForwardable(this.context, code)) return false;
+    return code !== requests.updateConsumerOffset || this.consumers.isLiveCommit(link, fields);
   }
 
   refusesSends(): boolean {
@@ -515,7 +518,7 @@ export class BrokerMonitor implements ServerModel {
       this.diverted.add(request);
       return expectDenial(context, request, false) ?? forwarding.divert(context, link, request);
     }
-    if (isForwardable(context, code))
+    if (this.mayForward(link, request))
       forwarding.executes(context, link, request, this.options.group()?.term ?? 0);
     const isApplied = Number(fields["offset"]) <= context.history.base + context.applied();
     const isServed = !this.refusesAll(code) || (code === requests.viewMessageById && isApplied);

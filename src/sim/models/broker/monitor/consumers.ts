@@ -107,8 +107,14 @@ export class ConsumerModel {
     return code === requests.popMessage ? undefined : this.pull(link, fields);
   }
 
+  /** A broker forwards only such commits. */
+  isLiveCommit(link: MonitoredLink, fields: Fields): boolean {
+    return this.isConsumer(link, fields) && !this.isStale(link, fields);
+  }
+
   private isConsumer(link: MonitoredLink, { consumerGroup = "", topic, queueId }: Fields): boolean {
     return (
+      link.isForwarded ||
       this.pulledAt.get(link)?.has(`${consumerGroup}/${topic}/${queueId}`) === true ||
       this.context
         .clients()

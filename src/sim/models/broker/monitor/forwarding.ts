@@ -5,7 +5,7 @@ import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { MemberNetwork } from "../../../../core/io/member-network.ts";
 import { objectsOfRequest } from "../describe.ts";
 import { difference } from "../model/difference.ts";
-import { type Frame, oneWayFlag, readFrame } from "../model/frames.ts";
+import { type Frame, noBytes, oneWayFlag, readFrame } from "../model/frames.ts";
 import { mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { MonitoredLink, Pending } from "./link.ts";
@@ -74,7 +74,11 @@ export class ForwardingModel {
         if (mismatch(response, outcomeUnknown) === undefined) return undefined;
         if (diverted.isInFlight)
           return `the code is ${response.code}, expected an unknown outcome, because ${diverted.sentTo} has not responded`;
-        if (diverted.response !== undefined) return mismatch(response, diverted.response);
+        if (diverted.response !== undefined)
+          return (
+            mismatch({ ...response, body: noBytes }, diverted.response) ??
+            difference("body", response.body, diverted.response.body)
+          );
         if (diverted.state === "executed") return "the result is reported before the leader has one";
         diverted.state = "refused";
         return mismatch(response, notServing);

@@ -180,7 +180,8 @@ export class PullConsumer {
     if (isPatient) return client.fork(client.send({ code, fields, timeout: 8 * second }));
     const response = yield* client.send({ code, fields });
     const next = response.fields["nextBeginOffset"];
-    if (next === undefined) return;
+    // A redirect repeats the offset, even an invalid one.
+    if (next === undefined || (response.code === 20 && Number(next) === from)) return;
     const messages = readMessages(response.body);
     if (messages.length > 1 && dice.oneIn(4)) {
       // It fails to process them, and pulls them again with a limit that fits two of them exactly.
