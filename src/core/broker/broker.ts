@@ -452,6 +452,8 @@ export class Broker {
         if (fields["extraInfo"] === undefined) return this.sends.sendBack(request, reply);
         receiptFields(fields, "header");
         return this.deadLetters.add(fields, reply);
+      case requests.ackMessages:
+        return this.pops.acknowledgeAll(fields, reply);
       case requests.replayDeadLetter:
         return this.deadLetters.replay(fields, reply);
       case requests.getGroupCounts:

@@ -28,6 +28,9 @@ export const responseBytesMax: number = 8 * mebibyte;
  */
 export const releaseBytesMax: number = 1 * mebibyte;
 
+/** Receipts that one request acknowledges. */
+export const receiptsMax = 256;
+
 /** Names of clients, brokers and clusters, and of topics and groups that are only looked up. */
 export const nameBytesMax = 255;
 export const expressionBytesMax: number = 32 * kibibyte;

@@ -152,7 +152,30 @@ describe("messages that wait for a retry", () => {
   });
 });
 
+describe("an acknowledgement of several messages", () => {
+  it("takes one entry, and names the stale receipts", () => {
+    const { broker, send, pop, ack, counts } = setUp();
+    send("t", "a", "b", "c");
+    const popped = pop("t");
+    ack(popped[1]);
+    const { position } = broker.state;
+    const receipts = popped.map(({ extraInfo }) => extraInfo).join(" ");
+    const { fields } = broker.ask(requests.ackMessages, { consumerGroup, topic: "t", receipts });
+    expect([fields.stale, broker.state.position]).to.deep.equal([popped[1].extraInfo, position + 1]);
+    expect(counts("t")).to.include({ inFlight: 0 });
+  });
+});
+
 describe("a group that changes from pops to pulls", () => {
+  it("keeps counting the attempts of a message that fails again", () => {
+    const { broker, send, pop, sendAllBack } = setUp();
+    send("t", "a");
+    for (const _ of numbers(3)) pop("t", { invisibleTime: 0 });
+    sendAllBack("t");
+    broker.clock.pass(2 * second);
+    expect(pop("t").map(({ attempt }) => attempt)).to.deep.equal([5]);
+  });
+
   it("continues after the acknowledged messages, and back again", () => {
     const { send, pop, ack, commit, pull, offsetIn } = setUp();
     send("t", ...numbers(20));

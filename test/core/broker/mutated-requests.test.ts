@@ -86,6 +86,7 @@ const brokerSamples: readonly Sample[] = [
   [requests.getGroupCounts, { fields: receipt }],
   [requests.changeInvisibleTime, { fields: { ...receipt, parkedFor: "c", attemptId: "a" } }],
   [requests.listParkedLeases, { fields: { ...receipt, parkedFor: "c" } }],
+  [requests.ackMessages, { fields: { ...receipt, receipts: "0:8:1 70000:0:2" } }],
   [requests.ackMessage, { fields: receipt }],
   [requests.sendMessageBack, { fields: { ...receipt, extraInfo: "0:1:1" } }],
   [
@@ -172,6 +173,7 @@ const refusals = new Map<number, number>([
   [requests.sendReply, responseCodes.systemError],
   [requests.sendReplyV2, responseCodes.systemError],
   [requests.endTransaction, responseCodes.notFound],
+  [requests.replayDeadLetter, responseCodes.illegalMessage],
   [requests.pollTransactionChecks, responseCodes.pullNotFound],
 ]);
 

@@ -96,6 +96,7 @@ const accessByCode: ReadonlyMap<number, Access> = new Map([
   [requests.litePullMessage, consumer],
   [requests.popMessage, consumer],
   [requests.ackMessage, consumer],
+  [requests.ackMessages, consumer],
   [requests.changeInvisibleTime, consumer],
   [requests.withdrawPop, consumer],
   [requests.replayDeadLetter, consumer],

@@ -10,10 +10,16 @@ import { aboutSubscription } from "../objects.ts";
 import type { Sends } from "../produce/sends.ts";
 import { deadLetterTopicOf, requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
 import { decodeMessage, encodeMessage, withOffsets } from "../protocol/message.ts";
-import type { RemotingCommand } from "../protocol/remoting.ts";
+import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply } from "../protocol/remoting-server.ts";
 import type { Receipt } from "../state/deliveries.ts";
-import { type ReceiptChange, receiptEntry, takeEntry, takenOf } from "../state/entries.ts";
+import {
+  acknowledgementsEntry,
+  type ReceiptChange,
+  receiptEntry,
+  takeEntry,
+  takenOf,
+} from "../state/entries.ts";
 import type { Delivery } from "../state/open-deliveries.ts";
 import { retains } from "../state/queues.ts";
 import { countAccepted, type Take } from "../state/takes.ts";
@@ -137,6 +143,22 @@ export class Pops {
       idlePosition: undefined,
     };
     this.serve(pending, () => this.wait(pending));
+  }
+
+  /** The response's field `stale` lists the receipts that have acknowledged nothing. */
+  acknowledgeAll(fields: Fields, reply: Reply): void {
+    const { state, log } = this.context;
+    const { consumerGroup, topic = "", receipts = "" } = fields;
+    // The code of earlier releases, so that a client needs only one fallback.
+    if (state.format < 4) return reply({ ...needsUpgrade, code: responseCodes.unknownRequest });
+    const texts = receipts.split(" ");
+    const entry = acknowledgementsEntry(texts.map((extraInfo) => receiptOf({ ...fields, extraInfo }, state)));
+    log.append([entry], (refusal, [applied]) => {
+      const outcome = applied?.outcome;
+      if (outcome === undefined) return reply(refusal ?? outcomeUnknown("its result is no longer known"));
+      this.arrived(topic, consumerGroup);
+      reply({ fields: { stale: texts.filter((_, at) => outcome[at] !== 1).join(" ") } });
+    });
   }
 
   /** Ends a waiting pop without a message. It misses one that is being served, so the client repeats it. */

@@ -110,7 +110,7 @@ export class RetryExchange {
   }
 
   private *move(holder: Subscription, deliveries: readonly Delivery[]): Task<void> {
-    const { log, releaseBytesMax } = this.context;
+    const { state, log, clock, releaseBytesMax } = this.context;
     const messages = yield* log.messages(
       deliveries.map(({ copy }) => copy?.at ?? -1),
       releaseBytesMax,
@@ -121,6 +121,8 @@ export class RetryExchange {
       const stored = { ...decodeMessage(message), commitLogOffset: delivery.copy?.id ?? -1 };
       return this.sends.retryEntry(stored, receiptFor(holder, delivery)) ?? [];
     });
-    yield* log.commit(entries);
+    if (entries.length === 0 || !(yield* log.commit(entries))) return;
+    // The next pull of an idle queue may be 15 s away.
+    clock.soon(() => this.handOver(holder.group, state.queue(holder.topic, deliveries[0]?.queue ?? 0)));
   }
 }

@@ -1,5 +1,8 @@
+import type { Task } from "../../base/task.ts";
+import type { BrokerContext } from "../context.ts";
+import type { StoredMessage } from "../protocol/message.ts";
 import type { BrokerState } from "../state/broker-state.ts";
-import type { Queue } from "../state/queues.ts";
+import { type Queue, retains } from "../state/queues.ts";
 
 /**
  * What a pull must deliver of the messages that its group has popped. A pull that starts at an unacknowledged one
@@ -43,4 +46,17 @@ export class Unacknowledged {
   attemptsAt(offset: number): number | undefined {
     return this.attempts.get(offset);
   }
+}
+
+/** How often a group's pop consumers have received a message; undefined unless it is unacknowledged. */
+export function* poppedAttemptsOf(
+  { state, index }: BrokerContext,
+  group: string,
+  { topic, queue, commitLogOffset }: StoredMessage,
+): Task<number | undefined> {
+  if (state.format < 4 || (state.deliveries.of(group, topic)?.open.size ?? 0) === 0) return undefined;
+  const found = yield* index.firstWith(state.queue(topic, queue), "commitLogOffset", commitLogOffset);
+  if (found?.commitLogOffset !== commitLogOffset || !retains(state.queue(topic, queue), found.offset))
+    return undefined;
+  return state.deliveries.find({ group, topic, queue, offset: found.offset })?.attempt;
 }

@@ -1,11 +1,13 @@
 import { ByteReader } from "../../base/bytes.ts";
 import { entryBodyBytesMax, recordOverheadBytes } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
+import type { Task } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import type { WireConnection } from "../../io/wire.ts";
 import { needsToRead, subscribe } from "../access/needs.ts";
 import { Rate } from "../admin/rate.ts";
 import type { Groups } from "../consume/consumer-groups.ts";
+import { poppedAttemptsOf } from "../consume/unacknowledged.ts";
 import { type BrokerContext, noTopic, tooManyTopics } from "../context.ts";
 import { batchEntryBytesMax, batchMessagesMax, messageEntryBytesMax, propertiesBytesMax } from "../limits.ts";
 import { aboutMessage, aboutTopic } from "../objects.ts";
@@ -50,6 +52,7 @@ import {
 } from "../state/entries.ts";
 import { isGroupTopic, isRetryTopic } from "../state/origins.ts";
 import { type QueueCounts, queueOfGroup, queuesInUse, readableQueue } from "../state/placement.ts";
+import { respondAfter } from "../steps.ts";
 import { halfOf, isHalf } from "../transactions/half-messages.ts";
 import { delayOfLevel, delayOfRetry, dueOf } from "./delay.ts";
 import { RoundRobin } from "./round-robin.ts";
@@ -314,10 +317,7 @@ export class Sends {
       maxReconsumeTimes === undefined
         ? this.context.groups.setting(group, "retryMaxTimes")
         : Number(maxReconsumeTimes);
-    this.context.log.readFor(reply, [Number(offset)], 1, ([bytes]) => {
-      if (bytes === undefined)
-        return reply(refuse(responseCodes.systemError, "the message no longer exists"));
-      const message = decodeMessage(bytes);
+    const retry = (bytes: Uint8Array, message: StoredMessage): void => {
       // The copy would be readable in the group's retry topic.
       const denied = reply.refusalOf([subscribe(message.topic), ...needsToRead(message.topic, bytes)]);
       if (denied !== undefined) return reply(denied);
@@ -341,7 +341,18 @@ export class Sends {
       const refusal = this.republish({ ...message, commitLogOffset: Number(offset) }, topic, note, reply);
       if (refusal !== undefined) reply(refusal);
       else this.context.statistics.sentBack(message.topic, group);
-    });
+    };
+    const { context } = this;
+    function* countAndRetry(bytes: Uint8Array): Task<undefined> {
+      const message = decodeMessage(bytes);
+      const popped = yield* poppedAttemptsOf(context, group, { ...message, commitLogOffset: Number(offset) });
+      retry(bytes, { ...message, reconsumed: popped ?? message.reconsumed });
+    }
+    context.log.readFor(reply, [Number(offset)], 1, ([bytes]) =>
+      bytes === undefined
+        ? reply(refuse(responseCodes.systemError, "the message no longer exists"))
+        : respondAfter(reply, countAndRetry(bytes)),
+    );
   }
 
   /**

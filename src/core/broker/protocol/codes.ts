@@ -92,6 +92,8 @@ export const requests = {
   replayDeadLetter: 290_050,
   /** Not RocketMQ's: how many messages of each group and topic are waiting, in flight, retrying and dead. */
   getGroupCounts: 290_051,
+  /** Not RocketMQ's: acknowledges several messages in one entry. */
+  ackMessages: 290_052,
 } as const;
 
 export const responseCodes = {

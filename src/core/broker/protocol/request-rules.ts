@@ -1,6 +1,13 @@
 import type { Permission } from "../../io/wire.ts";
 import { type Access, accessOf } from "../access/needs.ts";
-import { expressionBytesMax, nameBytesMax, propertiesBytesMax, queueIdMax, queuesMax } from "../limits.ts";
+import {
+  expressionBytesMax,
+  nameBytesMax,
+  propertiesBytesMax,
+  queueIdMax,
+  queuesMax,
+  receiptsMax,
+} from "../limits.ts";
 import { isGroupName, requests, responseCodes, topicNameRule } from "./codes.ts";
 import { decimal, matching, optional, record, type Shape, text } from "./shapes.ts";
 
@@ -59,6 +66,10 @@ const receipt = {
   parkedFor: optional(name),
   attemptId: optional(name),
 };
+const receipts = matching((value) => {
+  const all = value.split(" ", receiptsMax + 1);
+  return all.length <= receiptsMax && all.every(isReceipt);
+}, `1 to ${receiptsMax} receipts, separated by spaces`);
 export const receiptFields: Shape<unknown> = record(receipt);
 
 /** Maps the long field names of a send to the single letters that newer clients use. */
@@ -175,6 +186,10 @@ const brokerRequests: RequestRules = new Map([
   [requests.replayDeadLetter, rule("read", receipt, responseCodes.illegalMessage)],
   [requests.getGroupCounts, rule("read", { topic: optional(name) })],
   [requests.listParkedLeases, rule("read", { consumerGroup: groupName, topic: name, parkedFor: name })],
+  [
+    requests.ackMessages,
+    rule("read", { consumerGroup: groupName, topic: name, receipts }, responseCodes.illegalMessage),
+  ],
   [requests.ackMessage, rule("read", receipt, responseCodes.staleReceipt)],
   [
     requests.changeInvisibleTime,

@@ -15,7 +15,7 @@ import {
   type ScheduleProgress,
   type Sweep,
 } from "./delayed-messages.ts";
-import { Deliveries } from "./deliveries.ts";
+import { Deliveries, type Receipt } from "./deliveries.ts";
 import {
   type Carried,
   type ConsumerOffset,
@@ -234,6 +234,10 @@ export class BrokerState implements Application {
         return this.take(fromJson<Take>(content));
       case kinds.adoption:
         return void this.adopt(fromJson<Adoption>(content));
+      case kinds.acknowledgements:
+        return Uint8Array.from(fromJson<Receipt[]>(content), (receipt) =>
+          Number(this.deliveries.acknowledge(receipt)),
+        );
       case kinds.receipt: {
         const receipt = fromJson<ReceiptChange>(content);
         const { until, hasFailed } = receipt;

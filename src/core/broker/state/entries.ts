@@ -111,6 +111,7 @@ export const kinds = {
   upgradeToThree: 11,
   upgradeToFour: 12,
   adoption: 13,
+  acknowledgements: 14,
   groups: 16,
   deleteGroup: 17,
   reset: 18,
@@ -171,6 +172,9 @@ export const resetEntry = (reset: OffsetReset): Uint8Array => entry(kinds.reset,
 export const takeEntry = (take: Take): Uint8Array => entry(kinds.take, toJson(take));
 export const takenOf = (outcome: Uint8Array): readonly Delivery[] => fromJson<Delivery[]>(outcome);
 export const adoptionEntry = (adoption: Adoption): Uint8Array => entry(kinds.adoption, toJson(adoption));
+/** From format 4. The outcome has a byte for each receipt, as that of `receiptEntry`. */
+export const acknowledgementsEntry = (receipts: readonly Receipt[]): Uint8Array =>
+  entry(kinds.acknowledgements, toJson(receipts));
 /** The outcome is 1 if the receipt was valid. */
 export const receiptEntry = (receipt: ReceiptChange): Uint8Array => entry(kinds.receipt, toJson(receipt));
 /**

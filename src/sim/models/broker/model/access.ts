@@ -84,6 +84,7 @@ export function allows(
     case requests.withdrawPop:
     case requests.replayDeadLetter:
     case requests.ackMessage:
+    case requests.ackMessages:
     case requests.changeInvisibleTime:
     case requests.queryConsumerOffset:
     case requests.updateConsumerOffset:

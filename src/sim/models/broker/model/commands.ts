@@ -26,6 +26,7 @@ export type Command =
   | { readonly kind: "reset"; readonly reset: OffsetReset }
   | { readonly kind: "take"; readonly take: Take }
   | { readonly kind: "receipt"; readonly receipt: ReceiptChange }
+  | { readonly kind: "acknowledgements"; readonly receipts: readonly ReceiptChange[] }
   | { readonly kind: "adoption"; readonly adoption: Adoption }
   | ({ readonly kind: "abort" } & Abort)
   | ({ readonly kind: "checks" } & Checks)
@@ -65,6 +66,8 @@ export function readCommand(body: Uint8Array): Command {
       return { kind: "upgrade", format: 3 };
     case 12:
       return { kind: "upgrade", format: 4 };
+    case 14:
+      return { kind: "acknowledgements", receipts: parse(content) };
     case 13:
       return { kind: "adoption", adoption: parse(content) };
     case 9:

@@ -48,8 +48,16 @@ export interface Subscription {
   open: Delivery[];
 }
 
-/** A queue offset, a rejection, a take's deliveries, or whether a receipt was valid. */
-export type Outcome = number | "no-topic" | "stale" | "misplaced" | readonly Delivery[] | boolean | undefined;
+/** A queue offset, a rejection, a take's deliveries, or whether receipts were valid. */
+export type Outcome =
+  | number
+  | "no-topic"
+  | "stale"
+  | "misplaced"
+  | readonly Delivery[]
+  | boolean
+  | readonly boolean[]
+  | undefined;
 
 export const receiptRange = 1e12;
 
@@ -202,6 +210,8 @@ export class StateModel {
         return this.take(command.take);
       case "receipt":
         return this.settle(command.receipt);
+      case "acknowledgements":
+        return command.receipts.map((receipt) => this.settle(receipt));
       case "adoption":
         return void this.adopt(command.adoption);
       case "topic":

@@ -581,6 +581,19 @@ export class BrokerMonitor implements ServerModel {
         };
         return afterWrite(write, receiptResponse);
       }
+      case requests.ackMessages: {
+        if (context.state().format < 4) return { code: 3 };
+        const texts = (fields["receipts"] ?? "").split(" ");
+        const receipts = texts.map((extraInfo) => receiptIn(context, { ...fields, extraInfo }));
+        const write = this.write({ kind: "acknowledgements", receipts });
+        write.settled = (result) =>
+          "stored" in result && result.stored[0]?.isReported && this.expectWakeUp(topic, group);
+        return afterWrite(write, ([entry]) => {
+          if (entry?.isReported !== true) return outcomeUnknown;
+          const stale = texts.filter((_, at) => !(entry.outcome as readonly boolean[])[at]);
+          return { code: 0, fields: { stale: stale.join(" ") } };
+        });
+      }
       case requests.changeInvisibleTime: {
         const receipt = {
           ...receiptIn(context, fields),

@@ -85,6 +85,19 @@ export function problemOfMove(context: MonitorContext, command: Command): string
   );
 }
 
+/** The attempts of pop consumers count for a remoting consumer that takes a message over. */
+function withPoppedAttempts(context: MonitorContext, group: string, message: Message): Message {
+  const state = context.state();
+  const { first, all } = state.queue(message.topic, message.queue);
+  const popped = (state.format < 4 ? undefined : state.subscription(group, message.topic))?.open.find(
+    ({ queue, offset }) =>
+      queue === message.queue &&
+      offset >= first &&
+      all[offset]?.message.commitLogOffset === message.commitLogOffset,
+  );
+  return { ...message, reconsumed: popped?.attempt ?? message.reconsumed };
+}
+
 function replayOf(
   context: MonitorContext,
   { AccessKey = "" }: Fields,
@@ -122,8 +135,10 @@ export function expectSendBack(context: MonitorContext, fields: Fields, isReplay
   // The limit at the arrival applies, even if it changes while the message is read.
   const { retryMaxTimes } = settingsOf(context, fields["group"] ?? "");
   const plan = (): Command | Expected => {
-    const [state, message] = [context.state(), history.messages.get(commitLogOffset)];
-    if (message === undefined) return missing;
+    const [state, stored] = [context.state(), history.messages.get(commitLogOffset)];
+    if (stored === undefined) return missing;
+    const message =
+      receipt === undefined ? withPoppedAttempts(context, fields["group"] ?? "", stored) : stored;
     if (isReplay && receipt !== undefined) return replayOf(context, fields, message, receipt);
     if (receipt === undefined && (message.sysFlag & 0xc) === 4) return { code: 1 };
     const level = Number(fields["delayLevel"] ?? 0);

@@ -51,6 +51,15 @@ export class PopConsumer {
       fields: { ...fields, ...withdrawable },
     });
     const receipts = response.fields["receipts"]?.split(" ") ?? [];
+    if (receipts.length > 1 && dice.oneIn(5)) {
+      const some = [...receipts.splice(1), ...receipts.slice(0, dice.below(2))];
+      client.fork(
+        client.send({
+          code: requests.ackMessages,
+          fields: { consumerGroup, topic, receipts: some.join(" ") },
+        }),
+      );
+    }
     // Acknowledgements leave a few milliseconds apart: a simulated leader admits only a few appends at a time.
     for (const [at, extraInfo] of receipts.entries())
       client.fork(this.process({ consumerGroup, topic, extraInfo }, 8 * at));
