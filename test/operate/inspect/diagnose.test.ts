@@ -234,6 +234,16 @@ describe("the problems of a cluster", () => {
     expect(codes(snapshot)).to.deep.equal(["incomplete"]);
   });
 
+  it("include a consumer group that has reached its limit of unacknowledged messages", () => {
+    const group = groupOf(three);
+    const [first, ...others] = group.servers;
+    const broker = { stoppedGroups: [{ group: "billing", topic: "orders", limit: 5 }] };
+    const servers = [{ ...first, report: { ...first.report, broker } }, ...others];
+    const snapshot = snapshotOf({ groups: [{ ...group, servers }] });
+    expect(codes(snapshot)).to.deep.equal(["group-stopped"]);
+    expect(overviewOf(snapshot).problems[0].text).to.match(/billing .* orders .* 5 unacknowledged/);
+  });
+
   it("are absent exactly if every member is healthy, and critical if no majority can store entries", () => {
     fc.assert(
       fc.property(members, (all) => {

@@ -274,6 +274,25 @@ describe("RocketMQ's gRPC proxy", function () {
     expect(cluster.broker.pull("t").map(textOf)).to.deep.equal(["uncertain"]);
   });
 
+  it("reports a push consumer's change of the invisible time as a failure, but not a simple consumer's", async () => {
+    const client = { "x-mq-client-id": "push" };
+    await cluster.call("Telemetry", { settings: { clientType: 2, subscription: {} } }, client);
+    const counts = [];
+    for (const autoRenew of [false, true]) {
+      await send(messageOf("job"));
+      const parts = await cluster.call("ReceiveMessage", { ...receiveOf("t"), autoRenew }, client);
+      const { receiptHandle } = parts.find(({ message }) => message).message.systemProperties;
+      const change = { group: { name: "g" }, topic: { name: "t" }, invisibleDuration: { seconds: 40_000 } };
+      await cluster.call("ChangeInvisibleDuration", { ...change, receiptHandle }, client);
+      const [{ inFlight, retrying }] = cluster.broker.broker.groupCounts("t").counts;
+      counts.push([inFlight, retrying]);
+    }
+    expect(counts).to.deep.equal([
+      [1, 0],
+      [1, 1],
+    ]);
+  });
+
   it("redelivers the messages of a push consumer's receive call once it repeats that call", async () => {
     const client = { "x-mq-client-id": "push" };
     await cluster.call("Telemetry", { settings: { clientType: 2, subscription: {} } }, client);

@@ -230,6 +230,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "msgTraceTopicName=a.b": "the name of a topic",
       "regionId=eu": { "messaging.region": "eu" },
       "autoCreateSubscriptionGroup=false": { "consumers.createsGroups": false },
+      "maxUnacknowledgedMessages=5": { "consumers.unacknowledgedMax": 5 },
       "messageDelayLevel=2s 1d": { "consumers.delayLevelsMs[1]": 86_400_000 },
       "rejectTransactionMessage=true": { "messaging.rejectsTransactions": true },
       "transactionTimeOut=5": { "messaging.transactionTimeoutMs": 5 },
