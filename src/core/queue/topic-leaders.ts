@@ -49,6 +49,8 @@ const leaderCheckInterval: Micros = second;
 /** The patience with a request that waits on purpose. An idle worker then causes few lookups. */
 const idleCheckInterval: Micros = 3 * second;
 const retryDelays = { min: 20 * millisecond, max: 500 * millisecond };
+/** After this long without a failure, the next retry is prompt again. */
+const calmTime: Micros = 2 * second;
 /** Responses after which the same request may succeed later, or at another broker. It has had no effect. */
 const transientCodes: readonly number[] = [
   responseCodes.notServing,
@@ -60,7 +62,7 @@ const transientCodes: readonly number[] = [
 export class TopicLeaders {
   /** The result of the last successful lookup. Empty if the topic does not exist, undefined before the first. */
   routes: readonly TopicRoute[] | undefined;
-  /** Why the last attempt or lookup has failed. Undefined after a success. */
+  /** Why the last attempt or lookup has failed. A lookup clears it if nothing has failed since the previous one. */
   problem: string | undefined;
   private readonly context: QueueContext;
   private readonly topic: string;
@@ -73,6 +75,7 @@ export class TopicLeaders {
   /** The tasks that wait for the next lookup. */
   private waiters: Done<void>[] = [];
   private lookedUpAt: Micros = Number.NEGATIVE_INFINITY;
+  private retriedAt: Micros = Number.NEGATIVE_INFINITY;
   private isLookingUp = false;
   private retryTimer: Timer | undefined;
   /** Armed if and only if a request is in flight. */
@@ -106,7 +109,11 @@ export class TopicLeaders {
   lookUpLater(): void {
     if (this.isClosed || this.isLookingUp) return;
     const { clock } = this.context;
-    this.retryTimer ??= clock.at(clock.monotonic() + this.backoff.next(), () => this.lookUp());
+    const now = clock.monotonic();
+    // A success does not reset the backoff, or one working group would make the retries at another frequent.
+    if (now - this.retriedAt > calmTime) this.backoff.reset();
+    this.retriedAt = now;
+    this.retryTimer ??= clock.at(now + this.backoff.next(), () => this.lookUp());
   }
 
   private lookUp(): void {
@@ -118,6 +125,7 @@ export class TopicLeaders {
       this.isLookingUp = false;
       if (this.isClosed) return;
       this.lookedUpAt = this.context.clock.monotonic();
+      if (this.paused.size === 0) this.problem = undefined;
       this.paused.clear();
       if (error === undefined) this.adopt(routes);
       else this.problem = error.message;
@@ -177,7 +185,6 @@ export class TopicLeaders {
           this.pause(route.name, remarkOf(response));
           return done({ mayHaveApplied });
         }
-        this.succeeded(response);
         done({ response });
       },
     );
@@ -186,15 +193,6 @@ export class TopicLeaders {
     this.inFlight.add(entry);
     this.checkTimer ??= clock.at(clock.monotonic() + leaderCheckInterval, () => this.checkLeaders());
     return abandon;
-  }
-
-  private succeeded({ code, fields }: RemotingCommand): void {
-    if (code !== responseCodes.success && code !== responseCodes.pullNotFound) return;
-    // One working group must not make the lookups for another frequent.
-    if (forwardedField in fields || this.routes?.some(({ leader }) => leader === undefined)) return;
-    if (this.paused.size > 0) return;
-    this.problem = undefined;
-    this.backoff.reset();
   }
 
   private checkLeaders(): void {

@@ -41,20 +41,23 @@ interface PendingSend extends EncodedJob {
 interface Lane {
   readonly key: string | undefined;
   readonly waiting: LinkedQueue<PendingSend>;
-  /** A lane with a key has at most one request in flight, so that a retry cannot reorder its jobs. */
-  isSending: boolean;
+  /**
+   * Where a lane with a key waits for its turn. Undefined while it has a request in flight: one at most, so that a retry
+   * cannot reorder its jobs.
+   */
+  queued: { readonly queue: LinkedQueue<Lane>; readonly position: Queued<Lane> } | undefined;
 }
 
 /** The state of the sends to one broker group. */
 interface Destination {
   readonly window: DelayWindow;
-  /** Lanes with a key that have no request in flight. Some may have become empty. */
-  ready: LinkedQueue<Lane>;
+  /** Lanes with a key that have jobs, and no request in flight. */
+  readonly ready: LinkedQueue<Lane>;
   /** Whether the jobs without a key have the next turn. */
   prefersUnkeyed: boolean;
 }
 
-const newLane = (key: string | undefined): Lane => ({ key, waiting: new LinkedQueue(), isSending: false });
+const newLane = (key: string | undefined): Lane => ({ key, waiting: new LinkedQueue(), queued: undefined });
 
 /** Sends jobs to one topic: in batches, in order for each key, and only as fast as the brokers store them. */
 export class TopicSender {
@@ -65,7 +68,7 @@ export class TopicSender {
   /** Each is sending, or in exactly one `ready` queue, or in `unrouted`. */
   private readonly lanes = new Map<string, Lane>();
   /** Lanes whose broker group is unknown. */
-  private unrouted = new LinkedQueue<Lane>();
+  private readonly unrouted = new LinkedQueue<Lane>();
   private readonly destinations = new Map<string, Destination>();
   /** The names and permissions of the routes by which the lanes were assigned. Empty before the topic was found. */
   private assignment = "";
@@ -118,7 +121,7 @@ export class TopicSender {
   }
 
   private timeoutFault(timeout: Micros): QueueFault {
-    const { problem = "the brokers are storing earlier jobs" } = this.leaders;
+    const { problem = "the brokers are slow, or do not respond" } = this.leaders;
     const text = `the send to ${this.topic} timed out after ${Math.round(timeout / millisecond)} ms: ${problem}`;
     return new QueueFault("timeout", text);
   }
@@ -131,7 +134,7 @@ export class TopicSender {
     this.pending.delete(send);
     this.pendingBytes -= sizeOf(send);
     if (position !== undefined) send.lane.waiting.remove(position);
-    if (this.pending.size === 0) this.forgetIdleLanes();
+    if (send.lane.queued !== undefined && send.lane.waiting.size === 0) this.release(send.lane);
     if (fault === undefined || (position !== undefined && !send.mayBeStored)) return done(fault, undefined);
     const text = `${fault.message}; the job may or may not have been stored`;
     done(new QueueFault("outcome-unknown", text, fault), undefined);
@@ -148,7 +151,8 @@ export class TopicSender {
 
   private enqueue(lane: Lane): void {
     const route = routeOfMessageGroup(this.leaders.routes ?? [], lane.key as string);
-    (route === undefined ? this.unrouted : this.destinationOf(route).ready).push(lane);
+    const queue = route === undefined ? this.unrouted : this.destinationOf(route).ready;
+    lane.queued = { queue, position: queue.push(lane) };
   }
 
   private destinationOf({ name }: TopicRoute): Destination {
@@ -159,17 +163,6 @@ export class TopicSender {
     return created;
   }
 
-  /** Assigns the lanes that have jobs to their broker groups again, and deletes the others. */
-  private forgetIdleLanes(): void {
-    this.unrouted = new LinkedQueue();
-    for (const destination of this.destinations.values()) destination.ready = new LinkedQueue();
-    for (const [key, lane] of this.lanes) {
-      if (lane.isSending) continue;
-      if (lane.waiting.size === 0) this.lanes.delete(key);
-      else this.enqueue(lane);
-    }
-  }
-
   private routesChanged(): void {
     const { routes } = this.leaders;
     // A topic that has existed may only be missing because a name server has restarted.
@@ -178,7 +171,7 @@ export class TopicSender {
         this.end(send, new QueueFault("no-such-topic", noTopicText(this.topic)));
     const assignment = routes?.map(({ name, perm }) => `${name} ${perm};`).join("") || this.assignment;
     if (assignment !== this.assignment || (routes?.some(isWritable) === true && this.unrouted.size > 0))
-      this.forgetIdleLanes();
+      for (const lane of this.lanes.values()) if (lane.queued !== undefined) this.release(lane);
     this.assignment = assignment;
     this.flush();
   }
@@ -217,7 +210,7 @@ export class TopicSender {
     destination.prefersUnkeyed = !takesUnkeyed;
     const lane = takesUnkeyed ? this.unkeyed : ready.shift();
     if (lane === undefined) return false;
-    lane.isSending = true;
+    lane.queued = undefined;
     const batch = this.takeBatch(lane, window);
     if (batch.length === 0) {
       this.release(lane);
@@ -255,8 +248,10 @@ export class TopicSender {
     return batch;
   }
 
+  /** Lets a lane wait for the next turn of its broker group, or deletes it if it is empty. */
   private release(lane: Lane): void {
-    lane.isSending = false;
+    lane.queued?.queue.remove(lane.queued.position);
+    lane.queued = undefined;
     if (lane.key === undefined) return;
     if (lane.waiting.size === 0) this.lanes.delete(lane.key);
     else this.enqueue(lane);

@@ -8,11 +8,16 @@ const batchBytesMax = 1_024 * 1_024;
 
 export type EntrySource<T> = Iterable<T> | AsyncIterable<T>;
 
+/** An entry that is ready to be sent. Its length is in bytes. */
+export interface Sized {
+  readonly length: number;
+}
+
 /** Reads up to one batch ahead from a source while the previous batch is being appended. */
-class ReadAhead<T> {
+class ReadAhead<T, Body extends Sized> {
   private readonly iterator: Iterator<T> | AsyncIterator<T>;
-  private readonly bodyOf: (data: T) => Uint8Array;
-  private batch: Uint8Array[] = [];
+  private readonly bodyOf: (data: T) => Body;
+  private batch: Body[] = [];
   private bytes = 0;
   private reading = false;
   private finished = false;
@@ -22,7 +27,7 @@ class ReadAhead<T> {
    */
   private wake: (() => void) | undefined;
 
-  constructor(source: EntrySource<T>, bodyOf: (data: T) => Uint8Array) {
+  constructor(source: EntrySource<T>, bodyOf: (data: T) => Body) {
     this.iterator =
       Symbol.asyncIterator in source ? source[Symbol.asyncIterator]() : source[Symbol.iterator]();
     this.bodyOf = bodyOf;
@@ -52,7 +57,7 @@ class ReadAhead<T> {
     this.notify();
   }
 
-  private fitsBatch(body: Uint8Array): boolean {
+  private fitsBatch(body: Body): boolean {
     const { length } = this.batch;
     return length === 0 || (length < batchEntriesMax && this.bytes + body.length <= batchBytesMax);
   }
@@ -72,7 +77,7 @@ class ReadAhead<T> {
    * Returns the buffered entries as soon as there are any; undefined at the end. @throws the source's error,
    * after the entries that preceded it.
    */
-  async take(): Promise<readonly Uint8Array[] | undefined> {
+  async take(): Promise<readonly Body[] | undefined> {
     while (this.batch.length === 0 && !this.finished) await this.changed();
     const { batch } = this;
     this.batch = [];
@@ -100,11 +105,11 @@ class ReadAhead<T> {
   }
 }
 
-export interface AppendAllOptions<T, Position> {
+export interface AppendAllOptions<T, Body extends Sized, Position> {
   /** @throws if the entry is invalid. */
-  readonly bodyOf: (data: T) => Uint8Array;
+  readonly bodyOf: (data: T) => Body;
   /** Yields the positions of a batch in groups, each once no append is in flight. */
-  readonly append: (batch: readonly Uint8Array[]) => AsyncIterable<readonly Position[]>;
+  readonly append: (batch: readonly Body[]) => AsyncIterable<readonly Position[]>;
   readonly signal: CallOptions["signal"];
   /** Creates the client's `cancelled` error. */
   readonly cancelled: (message: string, cause: unknown) => Error;
@@ -121,11 +126,11 @@ export function appendedAt({ indexes, term, outcomes }: AppendResult, at = 0): A
  * Appends a source one batch at a time, so that a failure leaves no gap: the log always holds a prefix of the
  * source. No append is in flight while the caller handles a result.
  */
-export function appendAll<T, Position>(
+export function appendAll<T, Body extends Sized, Position>(
   source: EntrySource<T>,
-  optionsOf: () => AppendAllOptions<T, Position>,
+  optionsOf: () => AppendAllOptions<T, Body, Position>,
 ): AsyncGenerator<Position, void, undefined> {
-  let ahead: ReadAhead<T> | undefined;
+  let ahead: ReadAhead<T, Body> | undefined;
   async function* results() {
     const { bodyOf, append, signal, cancelled } = optionsOf();
     const reader = new ReadAhead(source, bodyOf);

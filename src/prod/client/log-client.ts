@@ -52,7 +52,7 @@ import {
   type ReadOptions,
   type TailOptions,
 } from "./client-options.ts";
-import { LogBatches } from "./log-batches.ts";
+import { PacedPieces } from "./paced-pieces.ts";
 import { Reachability } from "./reachability.ts";
 import { TailIterator, withPromptClose } from "./tail-iterator.ts";
 import { dialOf } from "./tls-options.ts";
@@ -150,17 +150,14 @@ export class LogClient {
     given: CallOptions = {},
   ): AsyncGenerator<Appended, void, undefined> {
     const options = copyOptions(given);
-    const batches = new LogBatches((piece) =>
-      this.submit(
-        () => piece,
-        options,
-        (result) => result,
-      ),
+    const positionsOf = (result: AppendResult) => result.indexes.map((_, at) => appendedAt(result, at));
+    const pieces = new PacedPieces((piece: readonly Uint8Array[]) =>
+      this.submit(() => piece, options, positionsOf),
     );
     return appendAll(checkedSource(entries), () => ({
       signal: checkedSignal(options),
       bodyOf: (data) => this.copies.of(data),
-      append: (batch) => batches.appendInPieces(batch),
+      append: (batch) => pieces.append(batch),
       cancelled: (message, cause) => new LogError("cancelled", message, { cause }),
     }));
   }

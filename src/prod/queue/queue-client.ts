@@ -15,7 +15,7 @@ import { Worker } from "../../core/queue/worker.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import type { Turns } from "../base/turn.ts";
 import { RemotingClient } from "../broker/remoting-client.ts";
-import type { EntrySource } from "../client/append-all.ts";
+import { appendAll, type EntrySource, type Sized } from "../client/append-all.ts";
 import { checkedLimits, plainCall } from "../client/call-options.ts";
 import { type CallLimits, Calls } from "../client/calls.ts";
 import {
@@ -30,6 +30,7 @@ import {
 } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import { warnOnce } from "../client/command-access.ts";
+import { PacedPieces } from "../client/paced-pieces.ts";
 import { settingsOf } from "../client/tls-options.ts";
 import { readTls } from "../tls/tls-files.ts";
 import { JobRunner } from "./job-runner.ts";
@@ -56,10 +57,11 @@ import type {
   StoredJob,
   WorkOptions,
 } from "./queue-options.ts";
-import { sendAll } from "./send-all.ts";
 
 const defaultTimeoutMs = 10_000;
 const defaultCloseTimeoutMs = 30_000;
+/** What a job in `sendAll` counts beside its data. */
+const jobOverheadBytes = 256;
 const sendRules = { names: jobOptionNames };
 
 /** What an interrupted call reports. */
@@ -165,8 +167,8 @@ export class QueueClient {
   }
 
   /**
-   * Sends the jobs of an iterable, with backpressure. It reads up to 2,048 jobs ahead. After an error, or if the loop is
-   * left, some of those may have been stored too.
+   * Sends the jobs of an iterable, with backpressure. It reads up to 1,024 jobs ahead. After an error, some of
+   * those may have been stored too.
    * @returns each job's id, in order. `timeoutMs` applies to each job.
    */
   sendAll(
@@ -174,23 +176,23 @@ export class QueueClient {
     jobs: EntrySource<Uint8Array | string | NewJob>,
     options?: CallOptions,
   ): AsyncGenerator<SentJob, void, undefined> {
-    const { timeoutMs, signal } = this.limits(options);
+    const limits = this.limits(options);
     argument(() => [checkedTopic(topic), checkedSource(jobs)]);
-    const ended = new AbortController();
-    const cancel = (): void => ended.abort(signal?.reason);
-    const start = (item: Uint8Array | string | NewJob) => {
-      this.calls.checkNotAborted(signal);
-      addAbortListener(signal, cancel);
-      const job = argument(() => this.checkedItem(item));
-      return {
-        bytes: job.data.length,
-        result: this.sendChecked(topic, job, { timeoutMs, signal: ended.signal }),
-      };
-    };
-    return sendAll(jobs, start, () => {
-      removeAbortListener(signal, cancel);
-      cancel();
+    const pieces = new PacedPieces(async (piece: readonly (CheckedJob & Sized)[]) => {
+      const sends = piece.map((job) => this.sendChecked(topic, job, limits));
+      // No send may outlive the loop.
+      await Promise.allSettled(sends);
+      return await Promise.all(sends);
     });
+    return appendAll(jobs, () => ({
+      signal: limits.signal,
+      bodyOf: (item) => {
+        const job = argument(() => this.checkedItem(item));
+        return { ...job, length: job.data.length + jobOverheadBytes };
+      },
+      append: (batch) => pieces.append(batch),
+      cancelled: (message, cause) => new QueueFault("cancelled", message, cause),
+    }));
   }
 
   private checkedItem(item: Uint8Array | string | NewJob): CheckedJob {

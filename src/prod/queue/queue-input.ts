@@ -107,7 +107,7 @@ function checkedHeaders(headers: NonNullable<JobOptions["headers"]>): NewJob["he
     wellFormed("the name of a header", name);
     wellFormed(`the header ${shown(name)}`, value);
   }
-  return headers;
+  return { ...headers };
 }
 
 export function checkedSettings(topic: string, options: WorkOptions): WorkerSettings {

@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import type { AppendResult } from "#core/client/client";
-import { appendAll, batchEntriesMax, type EntrySource } from "#prod/client/append-all";
-import { LogBatches } from "#prod/client/log-batches";
+import { appendAll, appendedAt, batchEntriesMax, type EntrySource } from "#prod/client/append-all";
+import { PacedPieces } from "#prod/client/paced-pieces";
 
 /** A log in memory, and the batches that it was given. */
 class Log {
@@ -21,14 +21,17 @@ class Log {
   }
 
   all(source: EntrySource<string>, signal?: AbortSignal) {
-    const batches = new LogBatches((piece) => this.append(piece));
+    const batches = new PacedPieces(async (piece: readonly Uint8Array[]) => {
+      const result = await this.append(piece);
+      return piece.map((_, at) => appendedAt(result, at));
+    });
     return appendAll(source, () => ({
       signal,
       bodyOf: (text: string) => {
         if (text === "") throw new LogError("bad-configuration", "no entry");
         return Buffer.from(text);
       },
-      append: (batch) => batches.appendInPieces(batch),
+      append: (batch) => batches.append(batch),
       cancelled: (message) => new LogError("cancelled", message),
     }));
   }
@@ -52,14 +55,14 @@ describe("appending all entries of an iterable", () => {
   it("fits its batches to the speed of the log", async () => {
     let [now, bytesPerMs] = [0, 10_000];
     const tookMs: number[] = [];
-    const batches = new LogBatches(async (piece) => {
+    const batches = new PacedPieces(async (piece) => {
       tookMs.push(5 + (piece.length * 1_000) / bytesPerMs);
       now += tookMs.at(-1);
-      return { term: 1, indexes: piece.map(() => 0) };
+      return piece;
     });
     const appendBatch = async () => {
       tookMs.length = 0;
-      for await (const _ of batches.appendInPieces(Array(1_000).fill(new Uint8Array(1_000))));
+      for await (const _ of batches.append(Array(1_000).fill(new Uint8Array(1_000))));
     };
     performance.now = () => now;
     try {

@@ -1,35 +1,33 @@
 import { LogError } from "../../core/base/errors.ts";
 import { kibibyte } from "../../core/base/units.ts";
-import type { AppendResult } from "../../core/client/client.ts";
-import { appendedAt } from "./append-all.ts";
-import type { Appended } from "./client-options.ts";
+import type { Sized } from "./append-all.ts";
 
 const pieceBytesMin = 16 * kibibyte;
 /** A piece should take about this long, or twice the time of the fastest one. */
 const targetMsMin = 400;
 
 /**
- * Appends the batches of one `appendAll` to a log, in atomic pieces. Their size follows the speed of the log, because a
+ * Stores the batches of one `appendAll` in pieces, one at a time. Their size follows the speed of the servers, because a
  * piece that takes longer than its timeout has an unknown outcome.
  */
-export class LogBatches {
-  private readonly append: (piece: readonly Uint8Array[]) => Promise<AppendResult>;
+export class PacedPieces<Body extends Sized, Position> {
+  private readonly store: (piece: readonly Body[]) => Promise<readonly Position[]>;
   private pieceBytes = pieceBytesMin;
   /** A log with an application has a lower limit than the batches. */
   private entriesMax = Number.POSITIVE_INFINITY;
   private fastestMs = Number.POSITIVE_INFINITY;
 
-  constructor(append: LogBatches["append"]) {
-    this.append = append;
+  constructor(store: PacedPieces<Body, Position>["store"]) {
+    this.store = store;
   }
 
-  async *appendInPieces(batch: readonly Uint8Array[]): AsyncGenerator<readonly Appended[]> {
+  async *append(batch: readonly Body[]): AsyncGenerator<readonly Position[]> {
     for (let at = 0; at < batch.length; ) {
       const { piece, bytes } = this.pieceAt(batch, at);
       const startedAt = performance.now();
-      let result: AppendResult;
+      let positions: readonly Position[];
       try {
-        result = await this.append(piece);
+        positions = await this.store(piece);
       } catch (error) {
         const tooMany = error instanceof LogError && error.code === "batch-too-large";
         if (!tooMany || piece.length === 1) throw error;
@@ -37,18 +35,15 @@ export class LogBatches {
         continue;
       }
       this.adapt(bytes, performance.now() - startedAt);
-      yield result.indexes.map((_, entry) => appendedAt(result, entry));
+      yield positions;
       at += piece.length;
     }
   }
 
-  private pieceAt(
-    batch: readonly Uint8Array[],
-    from: number,
-  ): { piece: readonly Uint8Array[]; bytes: number } {
+  private pieceAt(batch: readonly Body[], from: number): { piece: readonly Body[]; bytes: number } {
     const limit = Math.min(batch.length, from + this.entriesMax);
     let [end, bytes] = [from, 0];
-    while (end < limit && bytes < this.pieceBytes) bytes += (batch[end++] as Uint8Array).length;
+    while (end < limit && bytes < this.pieceBytes) bytes += (batch[end++] as Body).length;
     return { piece: batch.slice(from, end), bytes };
   }
 
