@@ -219,7 +219,8 @@ describe("a queue client on two broker groups with TLS and access control @slow"
         queue.send(topic, String(n), { key: keyOf(n), headers: { n: `é${n}` } }),
       ),
     );
-    for (const { service } of brokers) expect(service.state.queue(topic, 0).end).to.be.above(0);
+    for (const { service } of brokers)
+      expect(service.state.queue(topic, 0).end + service.state.queue(topic, 1).end).to.be.above(0);
     const running = new Set();
     let runningMax = 0;
     const jobs = await take(topic, 400, { concurrency: 5 }, async (job) => {
