@@ -20,14 +20,14 @@ const renewalsPerLease = 3;
 
 /** A worker's claim on one delivery of a job. It renews itself until it is settled or lost. */
 export class Lease {
+  readonly brokerGroup: string;
+  readonly receipt: string;
   /** Starts at 1. */
   readonly attempt: number;
   /** Set once another worker may receive the job. */
   loss: QueueFault | undefined;
   onLost: (reason: QueueFault) => void = () => undefined;
   private readonly terms: LeaseTerms;
-  private readonly brokerGroup: string;
-  private readonly receipt: string;
   private expiresAt: Micros = 0;
   /** The next renewal or, during one, the expiry. Not armed once the lease has ended. */
   private timer: Timer | undefined;

@@ -1,8 +1,10 @@
 import { LinkedQueue } from "../base/linked-queue.ts";
-import { runSteps, type Task } from "../base/task.ts";
+import { runSteps, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import { deadLetterTopicOf, requests, responseCodes } from "../broker/protocol/codes.ts";
+import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import type { Timer } from "../io/clock.ts";
+import { Acknowledger } from "./acknowledger.ts";
 import { QueueFault, remarkOf } from "./fault.ts";
 import { Fetcher, type Popped } from "./fetcher.ts";
 import { jobOf, type StoredJob } from "./job-format.ts";
@@ -59,6 +61,7 @@ export class Worker {
   private readonly leaders: TopicLeaders;
   private readonly terms: LeaseTerms;
   private readonly fetcher: Fetcher;
+  private readonly acknowledger: Acknowledger;
   /** Jobs for which no handler is free. There are some only if several broker groups have delivered at once. */
   private readonly waiting = new LinkedQueue<HeldJob>();
   /** At most `concurrency`. */
@@ -80,6 +83,7 @@ export class Worker {
     this.events = events;
     this.leaders = new TopicLeaders(context, topic, () => this.advance());
     this.terms = { clock: context.clock, leaders: this.leaders, topic, group, leaseMs };
+    this.acknowledger = new Acknowledger(this.terms);
     this.fetcher = new Fetcher(this.terms, attempts + spareDeliveries, newPopId, {
       popped: (deliveries) => this.receive(deliveries),
       refused: (fault) => {
@@ -180,7 +184,7 @@ export class Worker {
 
   private *settle({ job, lease }: HeldJob, result: JobResult): Task<void> {
     const { topic, group, attempts } = this.settings;
-    if (result.kind === "completed") return yield* this.report(job, lease.settle(requests.ackMessage));
+    if (result.kind === "completed") return yield* this.report(job, this.acknowledge(lease));
     // The handler has probably failed because of its signal, which is no fault of the job.
     if (lease.loss !== undefined) return;
     const isLast = result.kind === "refused" || lease.attempt >= attempts;
@@ -194,7 +198,11 @@ export class Worker {
     yield* this.report(job, lease.settle(requests.changeInvisibleTime, retry));
   }
 
-  private *report(job: StoredJob, settlement: ReturnType<Lease["settle"]>): Task<void> {
+  private acknowledge(lease: Lease): Task<RemotingCommand | undefined> {
+    return wait((done) => this.acknowledger.add(lease, (response) => done(undefined, response)));
+  }
+
+  private *report(job: StoredJob, settlement: Task<RemotingCommand | undefined>): Task<void> {
     const response = yield* settlement;
     if (response !== undefined && isSettled(response.code)) return;
     const why =

@@ -119,7 +119,8 @@ export class SupervisedWorker {
   private randomPlan({ dice }: QueueProcess, job: TrackedJob): HandlerPlan {
     const isCalm = this.run.isFinished();
     const timeMax = !isCalm && dice.oneIn(40) ? 2 * this.settings.leaseMs : 20;
-    const time = dice.below(timeMax * millisecond);
+    // Handlers that end in the same turn share an acknowledgement.
+    const time = dice.oneIn(2) ? 0 : dice.below(timeMax * millisecond);
     const backoffMs = dice.pick([0, 50, 400]);
     if (job.isPoison && !this.run.history.isReplaying)
       return { time, result: { kind: dice.oneIn(3) ? "refused" : "failed", backoffMs } };

@@ -1,0 +1,65 @@
+import { forEachConcurrently, runSteps, type Task } from "../base/task.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
+import { receiptsMax } from "../broker/limits.ts";
+import { requests, responseCodes } from "../broker/protocol/codes.ts";
+import type { RemotingCommand } from "../broker/protocol/remoting.ts";
+import type { Lease, LeaseTerms } from "./lease.ts";
+
+interface Completion {
+  readonly lease: Lease;
+  /** Receives undefined if no broker has responded. */
+  readonly done: (response: RemotingCommand | undefined) => void;
+}
+
+/** After a broker group has refused a batch, because its upgrade is not complete, it gets none for this long. */
+const batchPause: Micros = 60 * second;
+
+/** Acknowledges the jobs that a worker completes in one turn with one request to each broker group. */
+export class Acknowledger {
+  private readonly terms: LeaseTerms;
+  /** By broker group. A flush is scheduled while there are any. */
+  private unsent = new Map<string, Completion[]>();
+  private batchesFrom: Micros = Number.NEGATIVE_INFINITY;
+
+  constructor(terms: LeaseTerms) {
+    this.terms = terms;
+  }
+
+  add(lease: Lease, done: Completion["done"]): void {
+    lease.end();
+    if (this.unsent.size === 0) this.terms.clock.soon(() => this.flush());
+    const completions = this.unsent.get(lease.brokerGroup) ?? [];
+    completions.push({ lease, done });
+    this.unsent.set(lease.brokerGroup, completions);
+  }
+
+  private flush(): void {
+    const { unsent } = this;
+    this.unsent = new Map();
+    for (const [brokerGroup, completions] of unsent)
+      for (let from = 0; from < completions.length; from += receiptsMax)
+        runSteps(this.send(brokerGroup, completions.slice(from, from + receiptsMax)));
+  }
+
+  private *send(brokerGroup: string, batch: readonly Completion[]): Task<void> {
+    const { clock, leaders, topic, group, leaseMs } = this.terms;
+    if (batch.length > 1 && clock.monotonic() >= this.batchesFrom) {
+      const deadline = clock.monotonic() + leaseMs * millisecond;
+      const fields = {
+        consumerGroup: group,
+        topic,
+        receipts: batch.map(({ lease }) => lease.receipt).join(" "),
+      };
+      const request = { code: requests.ackMessages, fields };
+      const response = yield* leaders.call(brokerGroup, request, () => clock.monotonic() >= deadline);
+      if (response?.code !== responseCodes.unknownRequest) {
+        for (const { done } of batch) done(response);
+        return;
+      }
+      this.batchesFrom = clock.monotonic() + batchPause;
+    }
+    yield* forEachConcurrently(batch, receiptsMax, function* ({ lease, done }) {
+      done(yield* lease.settle(requests.ackMessage));
+    });
+  }
+}
