@@ -11,8 +11,11 @@ export namespace quorumlog {
     type ClusterOptions,
     type ClusterTls,
     type CreateLedgerOptions,
+    type CreateTopicOptions,
     type Dlsn,
     type FaultCode,
+    type Job,
+    type JobOptions,
     LedgerClient,
     type LedgerClientOptions,
     type LedgerEntry,
@@ -24,8 +27,13 @@ export namespace quorumlog {
     type LogEntry,
     LogError,
     type MemberStatus,
+    type NewJob,
     type NodeStatus,
     type OpenLedgerOptions,
+    QueueClient,
+    type QueueClientOptions,
+    QueueFault,
+    type QueueFaultCode,
     QuorumlogError,
     type ReadHandle,
     type ReadHandle as ReadLedger,
@@ -33,6 +41,9 @@ export namespace quorumlog {
     type ReadStreamOptions,
     Refusal,
     type Retry,
+    type SendOptions,
+    type SentJob,
+    type StoredJob,
     StreamClient,
     type StreamClientOptions,
     StreamFault,
@@ -41,8 +52,10 @@ export namespace quorumlog {
     type StreamRecord,
     type TailOptions,
     type TlsOptions,
+    type WorkOptions,
     type WriteHandle,
     type WriteHandle as WrittenLedger,
+    deadLetterTopic,
     formatDlsn,
     jsonOutcome,
     parseDlsn,
@@ -463,6 +476,11 @@ interface CreateLedgerOptions extends CallOptions {
 type CreateNode = (spec: NodeSpec, ports: MachinePorts) => SimNode;
 
 type CreateService = (world: ServiceWorld) => SimService;
+
+interface CreateTopicOptions extends CallOptions {
+  readonly queues?: number;
+  readonly cluster?: string;
+}
 
 type CreateWorkload = (world: WorkloadWorld, options: WorkloadOptions) => WorkloadPort;
 
@@ -905,6 +923,19 @@ interface IntakeEvent extends At {
   readonly room: number;
 }
 
+interface Job extends StoredJob {
+  readonly attempt: number;
+  readonly signal: NonNullable<CallOptions["signal"]>;
+}
+
+interface JobOptions {
+  readonly key?: string | undefined;
+  readonly delayMs?: number | undefined;
+  readonly headers?: {
+    readonly [name: string]: string;
+  } | undefined;
+}
+
 type Key = string | number;
 
 type KeyValueCall = {
@@ -1157,6 +1188,10 @@ interface Network {
   connect(address: Address, service: Service, events: ConnectionEvents): Connection;
 }
 
+interface NewJob extends JobOptions {
+  readonly data: Uint8Array | string;
+}
+
 declare class Node {}
 
 interface NodeAtEnd {
@@ -1391,6 +1426,42 @@ interface ProgramReference {
 interface Queries {
   query<Result = Record<string, unknown>[]>(host: string, statement: string, parameters?: readonly unknown[]): Promise<Result>;
 }
+
+declare class QueueClient {
+  constructor(options?: QueueClientOptions);
+  create(topic: string, options?: CreateTopicOptions): Promise<boolean>;
+  send(topic: string, data: Uint8Array | string, options?: SendOptions): Promise<SentJob>;
+  sendAll(topic: string, jobs: EntrySource<Uint8Array | string | NewJob>, options?: CallOptions): AsyncGenerator<SentJob, void, undefined>;
+  work(topic: string, options: WorkOptions, handler: (job: Job) => unknown): Promise<void>;
+  deadLetters(group: string, options?: CallOptions): AsyncGenerator<StoredJob, void, undefined>;
+  replay(group: string, options?: CallOptions): Promise<number>;
+  close(options?: Pick<CallOptions, "timeoutMs">): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+interface QueueClientOptions {
+  readonly nameServers?: string | undefined;
+  readonly timeoutMs?: number;
+  readonly tls?: TlsOptions;
+  readonly accessKey?: string | undefined;
+  readonly secretKey?: string | undefined;
+}
+
+declare class QueueFault extends QuorumlogError<QueueFaultCode> {
+  readonly name = "QueueFault";
+  constructor(code: QueueFaultCode, message: string, cause?: unknown);
+}
+
+type QueueFaultCode = "no-such-topic"
+ | "bad-arguments"
+ | "not-authorised"
+ | "unsupported"
+ | "pending-full"
+ | "unavailable"
+ | "outcome-unknown"
+ | "timeout"
+ | "cancelled"
+ | "lease-lost" | "closed";
 
 interface QueueFull {
   readonly client: number;
@@ -1783,6 +1854,13 @@ type Schedule = Duration | {
 
 type Send = (signal: AbortSignal) => unknown;
 
+interface SendOptions extends JobOptions, CallOptions {
+}
+
+interface SentJob {
+  readonly id: string;
+}
+
 interface SequentialModel<State, Call> {
   readonly initial: State;
   step(state: State, call: Call): readonly State[];
@@ -2067,6 +2145,17 @@ interface StoreLimits {
   readonly snapshotReadBytes?: number;
 }
 
+interface StoredJob {
+  readonly id: string;
+  readonly topic: string;
+  readonly data: Uint8Array;
+  readonly text: string;
+  readonly key: string | undefined;
+  readonly headers: {
+    readonly [name: string]: string;
+  };
+}
+
 interface StoredValue<V> {
   readonly order: number;
   readonly value: V;
@@ -2345,6 +2434,16 @@ interface WireProtocol {
   readonly upgrade?: TlsUpgrade;
 }
 
+interface WorkOptions {
+  readonly group: string;
+  readonly concurrency?: number;
+  readonly attempts?: number;
+  readonly backoffMs?: number | ((attempt: number, error: unknown) => number);
+  readonly leaseMs?: number;
+  readonly signal?: CallOptions["signal"];
+  readonly onError?: (error: unknown, job: Job | undefined) => void;
+}
+
 interface WorkloadOptions {
   readonly clients: number;
   readonly appendsPerSecond: number;
@@ -2425,6 +2524,8 @@ declare function checkerName({ checker }: {
 }): string;
 
 declare const counts: readonly ["network.bufferFrames", "clock.driftMax"];
+
+declare function deadLetterTopic(group: string): string;
 
 declare const faultAliases: {
   readonly rot: "corruptLog";
@@ -2541,6 +2642,8 @@ declare const occasionalFaults: {
   readonly brokerReadError: "a broker's read of a message fails; that of a delayed message more often";
   readonly brokerBufferFull: "a broker's response finds the send buffer full";
   readonly brokerReset: "a broker begins a read or completes an append, and the client's connection is reset";
+  readonly workerCrash: "a queue worker has run for a moment, and its process crashes";
+  readonly workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s";
 };
 
 declare function parseDlsn(text: string): Dlsn;

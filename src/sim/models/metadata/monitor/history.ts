@@ -142,9 +142,10 @@ export class MetadataHistory {
         [],
         `entry ${index} has not failed, but follows a later entry of its server`,
       );
-    unsettled?.delete(number);
-    for (const [earlier, proposal] of unsettled ?? []) {
-      if (earlier > number) return;
+    if (unsettled?.has(number) !== true) return;
+    // They are in the order of their appends, which admission may have made different from that of their numbers.
+    for (const [earlier, proposal] of unsettled) {
+      if (earlier === number) return void unsettled.delete(number);
       if (!proposal.stillLeads())
         this.fail(
           "metadata-state",

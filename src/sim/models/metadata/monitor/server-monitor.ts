@@ -88,6 +88,13 @@ export class ServerMonitor implements ServerView {
   hasBlocked = false;
   private readonly options: ServerMonitorOptions;
   private readonly requesters = new Map<ModelCommand, MetadataConnectionMonitor>();
+  /** The requests that wait for admission, by the number of their entry. */
+  private readonly deferred = new Map<
+    number,
+    { connection: MetadataConnectionMonitor; command: ModelCommand }
+  >();
+  /** The server numbers its entries consecutively, when it creates them. */
+  private lastNumber = 0;
   /** The latest term in which this server relied on its own leadership for a lease. */
   private confirmedTerm = 0;
   private machine: MetadataState | undefined;
@@ -175,9 +182,18 @@ export class ServerMonitor implements ServerView {
     this.current = connection;
     handle();
     this.current = undefined;
-    if (connection?.proposal !== undefined)
-      connection.fail("metadata-responses", [], `did not append a ${connection.proposal.kind} to the log`);
+    if (connection?.proposal !== undefined) this.defer(connection, connection.proposal);
     for (const open of this.connections) open.checkTurn();
+  }
+
+  /** A request may wait for admission, but only behind others. */
+  private defer(connection: MetadataConnectionMonitor, command: ModelCommand): void {
+    connection.proposal = undefined;
+    for (const [number, waiting] of this.deferred)
+      if (!this.connections.has(waiting.connection)) this.deferred.delete(number);
+    if (this.requesters.size + this.deferred.size === 0)
+      connection.fail("metadata-responses", [], `did not append a ${command.kind} to the log`);
+    this.deferred.set(++this.lastNumber, { connection, command });
   }
 
   draining(): void {
@@ -279,6 +295,7 @@ export class ServerMonitor implements ServerView {
       requireFormat: (version) => this.requireFormat(version),
       propose: (body) => {
         const entry = decodeEntry(body);
+        this.lastNumber = Math.max(this.lastNumber, entry?.number ?? 0);
         for (const connection of this.connections)
           connection.mayClose ||=
             entry?.kind === "expire" && entry.sessions.includes(connection.model.session);
@@ -330,10 +347,16 @@ export class ServerMonitor implements ServerView {
 
   /** @returns what to do if the entry is lost. */
   private proposed(entry: MetadataEntry | undefined, log: MetadataLog): () => void {
-    const connection = this.current;
+    const number = entry?.number ?? 0;
+    const waiting = this.deferred.get(number);
+    const connection = waiting?.connection ?? this.current;
+    this.deferred.delete(number);
+    this.lastNumber = Math.max(this.lastNumber, number);
     if (entry === undefined || entry.kind === "alive" || connection === undefined) return () => undefined;
-    const command = entry.kind === "connect" ? this.connectCommand(entry, connection) : connection.proposal;
-    connection.proposal = undefined;
+    const command =
+      waiting?.command ??
+      (entry.kind === "connect" ? this.connectCommand(entry, connection) : connection.proposal);
+    if (waiting === undefined) connection.proposal = undefined;
     if (command === undefined) {
       connection.fail(
         "metadata-responses",
