@@ -15,7 +15,7 @@ export const consumerRules: {
   readonly maxUnacknowledgedMessages: Rule<number>;
 } = {
   autoCreateSubscriptionGroup: trueOrFalse(true),
-  maxUnacknowledgedMessages: wholeNumber(1, 10_000_000, defaultConsumerSettings.unacknowledgedMax),
+  maxUnacknowledgedMessages: wholeNumber(1, 5_000_000, defaultConsumerSettings.unacknowledgedMax),
   messageDelayLevel: textThat(
     /^\d{1,6}[smhd]( +\d{1,6}[smhd]){0,255}$/,
     "up to 256 times with the unit s, m, h or d, such as 1s 5s 1m 2h",

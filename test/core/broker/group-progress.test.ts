@@ -267,6 +267,16 @@ describe("a group that changes from pulls to pops", () => {
     expect(offsetIn(retryTopic)).to.equal(3);
   });
 
+  it("wakes a waiting pop at once when a retry is given back", () => {
+    const { broker, pop, fail } = withRetries();
+    const [retry] = pop("t", { pollTime: 5_000 });
+    const fields = { consumerGroup, topic: "t", invisibleTime: "1000", pollTime: "30000" };
+    const waiting = broker.peer.post(requests.popMessage, fields, new Uint8Array());
+    broker.clock.settle();
+    fail(retry, 0);
+    expect(texts(decodeMessages(broker.peer.answers.get(waiting).body))).to.deep.equal(["a"]);
+  });
+
   it("leaves to a remoting consumer the retries that no pop has acknowledged", () => {
     const { pop, ack, pull, commit } = withRetries();
     ack(pop("t", { pollTime: 5_000 })[0]);

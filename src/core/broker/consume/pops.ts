@@ -115,9 +115,10 @@ export class Pops {
     const invisibleMs = Number(invisibleTime);
     if (code !== requests.popMessage) {
       const receipt = receiptOf(fields, this.context.state);
-      if (code === requests.ackMessage) return this.settleOrExtend(receipt, reply);
+      if (code === requests.ackMessage) return this.settleOrExtend(topic, receipt, reply);
       const hasFailed = retry === "true" && this.context.state.format >= 4;
       return this.settleOrExtend(
+        topic,
         { ...receipt, until: this.now + invisibleMs, ...(hasFailed && { hasFailed }) },
         reply,
       );
@@ -169,12 +170,17 @@ export class Pops {
     reply({});
   }
 
-  private settleOrExtend(receipt: ReceiptChange, reply: (answer: RemotingResponse) => void): void {
+  /** @param popped the topic whose pops deliver the message. */
+  private settleOrExtend(
+    popped: string,
+    receipt: ReceiptChange,
+    reply: (answer: RemotingResponse) => void,
+  ): void {
     const entry = receiptEntry(receipt);
     this.context.log.append([entry], (refusal, [applied]) => {
       const counted = applied?.outcome?.[0] === 1;
       // The next message of its message group can now be delivered.
-      if (counted) this.arrived(receipt.topic, receipt.group);
+      if (counted) this.arrived(popped, receipt.group);
       const stale = {
         code: responseCodes.staleReceipt,
         remark: "the receipt is stale: the message was redelivered or already acknowledged",
@@ -343,7 +349,7 @@ export class Pops {
       const surplus = taken.slice(messages.length);
       if (this.isOpen) this.surplus.add(group, topic, surplus);
       for (const receipt of receipts.slice(messages.length))
-        this.settleOrExtend({ ...receipt, until: this.now }, () => undefined);
+        this.settleOrExtend(topic, { ...receipt, until: this.now }, () => undefined);
       const delivered: { readonly receipt: string; readonly message: Uint8Array }[] = [];
       let denied: RemotingResponse | undefined;
       for (const [at, receipt] of receipts.entries()) {
@@ -386,7 +392,7 @@ export class Pops {
   ): boolean {
     if (!matches(filter, message)) {
       // The message is either settled or redelivered, so the response does not matter.
-      this.settleOrExtend(receipt, () => undefined);
+      this.settleOrExtend(topic, receipt, () => undefined);
       return false;
     }
     if (receipt.attempt <= (retriesMax ?? this.context.groups.setting(group, "retryMaxTimes")) + 1)
