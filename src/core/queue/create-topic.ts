@@ -7,7 +7,7 @@ import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import { Backoff } from "../io/backoff.ts";
 import { asFault } from "../io/faults.ts";
 import { pause } from "../io/pause.ts";
-import { QueueFault, refusalOf, remarkOf } from "./fault.ts";
+import { closedFault, QueueFault, refusalOf, remarkOf } from "./fault.ts";
 import type { QueueContext } from "./topic-leaders.ts";
 
 export interface NewTopic {
@@ -35,6 +35,9 @@ export class TopicCreation {
   problem: string | undefined;
   private readonly context: QueueContext;
   private readonly topic: NewTopic;
+  private isOver: () => boolean = () => false;
+  /** The requests to create the topic, except those that another client has preceded. */
+  private creations = 0;
 
   constructor(context: QueueContext, topic: NewTopic) {
     this.context = context;
@@ -47,11 +50,12 @@ export class TopicCreation {
    */
   *run(isOver: () => boolean): Task<boolean> {
     const { clock } = this.context;
+    this.isOver = isOver;
     const backoff = new Backoff(retryDelays, () => this.context.random());
     const patientUntil = clock.monotonic() + creationTimeMax;
     while (!isOver()) {
       try {
-        if (yield* this.attempt(clock.monotonic() < patientUntil, isOver)) break;
+        if (yield* this.attempt(clock.monotonic() < patientUntil)) break;
       } catch (error) {
         const fault = asFault(error);
         if (fault instanceof QueueFault && fault.retry === "never") throw fault;
@@ -59,11 +63,11 @@ export class TopicCreation {
       }
       if (!isOver()) yield* pause(clock, backoff.next());
     }
-    return this.hasBegun;
+    return this.creations > 0;
   }
 
   /** @returns whether the creation is complete. */
-  private *attempt(isPatient: boolean, isOver: () => boolean): Task<boolean> {
+  private *attempt(isPatient: boolean): Task<boolean> {
     const { name: topic, queues } = this.topic;
     const groups = yield* this.groups();
     const missing: RegisteredGroup[] = [];
@@ -76,12 +80,21 @@ export class TopicCreation {
     if (!isNew && missing.length > 0 && isPatient) return false;
     const count = String(queues);
     const perm = String(permissions.read | permissions.write);
-    const fields = { ...fixedTopicFields, topic, readQueueNums: count, writeQueueNums: count, perm };
+    const fields = {
+      ...fixedTopicFields,
+      topic,
+      readQueueNums: count,
+      writeQueueNums: count,
+      perm,
+      ifAbsent: "true",
+    };
     for (const group of isNew ? missing : []) {
-      if (isOver()) return false;
       this.hasBegun = true;
-      yield* this.ask(group, { code: requests.createTopic, fields });
+      this.creations += 1;
+      const response = yield* this.ask(group, { code: requests.createTopic, fields });
+      if (response.fields["existed"] === "true") this.creations -= 1;
     }
+    if (this.isOver()) return false;
     const routes = yield* wait<readonly TopicRoute[]>((done) =>
       this.context.routes.refresh(topic, undefined, done),
     );
@@ -123,6 +136,8 @@ export class TopicCreation {
   }
 
   private send(address: string, request: RemotingRequest): Task<RemotingCommand> {
+    // A request would connect again after the client has been closed.
+    if (this.isOver()) throw closedFault();
     return wait((done) => void this.context.links.send(address, request, done));
   }
 }

@@ -176,6 +176,18 @@ describe("the routes of a gRPC proxy", function () {
     );
   });
 
+  it("include a group that the first name server to respond has not learned of yet", async () => {
+    const brokerDatas = ["RaftNode00", "RaftNode01"].map((brokerName) => ({
+      brokerName,
+      brokerAddrs: { 0: leader },
+    }));
+    const queueDatas = brokerDatas.map(({ brokerName }) => ({ brokerName, readQueueNums: 4, perm: 6 }));
+    const body = new TextEncoder().encode(JSON.stringify({ brokerDatas, queueDatas }));
+    const slower = await serve((_, reply) => void setTimeout(() => reply({ body }), 20));
+    const routes = await routesOf(await nameServer(leader), slower).routes("orders");
+    expect(routes.map(({ name }) => name)).to.deep.equal(["RaftNode00", "RaftNode01"]);
+  });
+
   it("lead to the new leader while a name server still lists the old one", async () => {
     const old = await serve((_, reply) => reply({ code: responseCodes.notServing }));
     const elected = await serve((_, reply) => reply({ remark: "elected" }));

@@ -1,6 +1,6 @@
 import { LogError } from "../../base/errors.ts";
 import { type Done, runTask } from "../../base/task.ts";
-import { type Micros, second } from "../../base/units.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import { ServerHealth } from "../../io/server-health.ts";
@@ -12,6 +12,8 @@ import { WriteDenials } from "./write-denials.ts";
 export const routeLifetime: Micros = 5 * second;
 /** Once one name server has responded, how long a lookup waits for a better response from the others. */
 const stragglerWaitMax: Micros = second;
+/** The same for a first lookup that has found one group: a name server that has just restarted may lack the others. */
+const secondGroupWaitMax: Micros = 250 * millisecond;
 /** How long a broker group may be missing from the name servers before its message groups move to others. */
 const missingTimeMax: Micros = 60 * second;
 /** Name servers stop listing a dead leader long before this time. */
@@ -115,6 +117,7 @@ export class RouteCache {
       groupId !== undefined &&
       known.some((other) => other.name === name && (other.groupId ?? groupId) !== groupId);
     let stragglerTimer: Timer | undefined;
+    let firstResponseAt: Micros | undefined;
     let responses = 0;
     let isConcluded = false;
     const conclude = (): void => {
@@ -132,7 +135,6 @@ export class RouteCache {
         rethrowBug(error);
         responses += 1;
         if (error !== undefined) faults.push(error);
-        else if (!isConcluded) stragglerTimer ??= clock.at(clock.monotonic() + stragglerWaitMax, conclude);
         for (const route of routes)
           if (isNamesake(route)) namesakes.set(route.name, route);
           else if (failedAt(route) <= failedAt(found.get(route.name))) found.set(route.name, route);
@@ -140,10 +142,14 @@ export class RouteCache {
         const own = routes.filter((route) => !isNamesake(route));
         if (this.denials.record(topic, server, own)) this.expire(topic);
         const isGood = ({ name }: TopicRoute): boolean => failedAt(found.get(name)) === -Infinity;
+        const isComplete = found.size > 0 && [...known, ...found.values()].every(isGood);
+        if (responses === nameServers.length || (isComplete && known.length > 0)) return conclude();
+        if (isConcluded || error !== undefined) return;
+        stragglerTimer?.cancel();
+        firstResponseAt ??= clock.monotonic();
         // The first choice among several groups needs the permissions of all name servers.
-        const needsAll = known.length === 0 && found.size > 1;
-        const isComplete = !needsAll && found.size > 0 && [...known, ...found.values()].every(isGood);
-        if (isComplete || responses === nameServers.length) conclude();
+        const waitTime = isComplete && found.size === 1 ? secondGroupWaitMax : stragglerWaitMax;
+        stragglerTimer = clock.at(firstResponseAt + waitTime, conclude);
       });
   }
 }
