@@ -81,6 +81,14 @@ describe("the commands of mqadmin", () => {
     );
   });
 
+  it("remove a queue with unread messages only by force", async () => {
+    await run("updateTopic -c c -t v -r 2 -w 2");
+    cluster.broker.send("v", "unread", {}, { e: "1" });
+    expect(await run("updateTopic -c c -t v -r 1 -w 1").catch(String)).to.include("cannot remove queue 1");
+    await run("updateTopic -c c -t v -r 1 -w 1 -f true");
+    expect(cluster.broker.state.topics.get("v")?.readQueues).to.equal(1);
+  });
+
   it("change permissions and nothing else", async () => {
     await run("updateTopic -c c -t u -r 2 -w 1 -o true -a +message.type=FIFO");
     const before = cluster.broker.state.topics.get("u");

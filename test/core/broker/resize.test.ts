@@ -61,6 +61,14 @@ describe("a change of a topic's queues", () => {
     expect(drain()).to.deep.equal(["kept"]);
   });
 
+  it("still redelivers the messages that were in flight in a queue that was removed by force", () => {
+    broker.send("t", "in flight", {}, { e: "3" });
+    pop();
+    resize(2, 2, force);
+    broker.clock.pass(61 * second);
+    expect(drain()).to.deep.equal(["in flight"]);
+  });
+
   it("moves delayed and half messages to the remaining queues, and to that of their message group", () => {
     const keys = [..."abcdefgh"];
     for (const key of keys) keyed(key, key, { TIMER_DELAY_MS: "5000" });

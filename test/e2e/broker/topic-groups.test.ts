@@ -133,6 +133,10 @@ describe("e2e: the commands, console and metrics of consumer groups", function (
       [hostile, "dead"].map((data) => ({ id: ids.get(data), topic: "mail", headers: { to: "a" }, data })),
     );
     expect(await rowsOf("dead-letters workers --count 1")).to.have.length(1);
+    expect((await rowsOf("tail %DLQ%workers")).map(({ originalTopic }) => originalTopic)).to.deep.equal([
+      "mail",
+      "mail",
+    ]);
   });
 
   it("reports invalid names, missing topics and denied access, and finds no dead letters of a new group", async () => {
