@@ -219,7 +219,8 @@ describe("a group that changes from pops to pulls", () => {
     expect(broker.expireAll()).to.equal(true);
     send("t", "new");
     expect(texts(pull("t").messages)).to.deep.equal(["new"]);
-    commit("t", 2);
+    // Commits may arrive out of order.
+    for (const offset of [2, 1, 2]) commit("t", offset);
     broker.clock.pass(60 * second);
     pull("t");
     expect(pull(retryTopic).messages.map((one) => [textOf(one), one.reconsumed])).to.deep.equal([["old", 1]]);

@@ -200,7 +200,7 @@ export class BrokerState implements Application {
       const { first, end } = this.queue(topic, queue);
       const position = { group, topic, queue, offset: Math.min(offset, end) };
       if (isProgress && !isRewind) this.deliveries.advance(position, first);
-      else this.deliveries.reset(position);
+      else this.deliveries.reset(position, isProgress ? first : 0);
     }
   }
 

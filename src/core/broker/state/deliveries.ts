@@ -344,12 +344,12 @@ export class Deliveries {
     return true;
   }
 
-  /** Continues a queue at another offset. The receipts of its open deliveries become stale. */
-  reset(position: Omit<Receipt, "attempt">): void {
+  /** Continues a queue at another offset. The receipts of its open deliveries from `first` on become stale. */
+  reset(position: Omit<Receipt, "attempt">, first = 0): void {
     if (!this.groups.has(subscriptionKey(position))) return;
     this.resetCount += 1;
-    this.closeRange({ ...position, offset: 0 }, Number.POSITIVE_INFINITY);
-    setNext(this.edit(position), position.queue, position.offset);
+    this.closeRange({ ...position, offset: first }, Number.POSITIVE_INFINITY);
+    setNext(this.edit(position), position.queue, Math.max(first, position.offset));
   }
 
   /**

@@ -269,14 +269,14 @@ export class StateModel {
         this.readQueues(one.topic)[one.queue],
       ];
       if (this.format === 1 || subscription === undefined || queue === undefined) continue;
-      const isUnseen = ({ offset }: Delivery): boolean => offset < queue.first || offset >= one.offset;
-      subscription.open = subscription.open.filter(
-        (open) => open.queue !== queue.id || (advances && isUnseen(open)),
-      );
+      // A consumer cannot have pulled an expired message.
+      const first = one.isProgress ? queue.first : 0;
+      const stays = ({ offset }: Delivery): boolean => offset < first || (advances && offset >= one.offset);
+      subscription.open = subscription.open.filter((open) => open.queue !== queue.id || stays(open));
       for (let id = 0; id < queue.id; id++) subscription.next[id] ??= 0;
       subscription.next[queue.id] = Math.max(
         Math.min(one.offset, queue.all.length),
-        advances ? (subscription.next[queue.id] ?? 0) : 0,
+        advances ? (subscription.next[queue.id] ?? 0) : first,
       );
     }
   }
