@@ -35,8 +35,9 @@ export class DeadLetters {
   private readonly leaders: TopicLeaders;
   /** Undefined until the first step. */
   private ranges: Range[] | undefined;
-  /** The dead letters whose topic has been deleted, by broker group and commit log offset. */
+  /** The dead letters that the group could not receive, as after the deletion of their topic, by broker group and commit log offset. */
   private readonly orphans = new Set<string>();
+  private orphanReason = "";
   /** Since when the replay has found nothing to take, although dead letters remain. */
   private idleSince: Micros | undefined;
   private isClosed = false;
@@ -79,7 +80,8 @@ export class DeadLetters {
     const { brokerGroup } = (yield* this.currentRange()) ?? {};
     if (brokerGroup === undefined) {
       if (this.orphans.size === 0) return false;
-      const why = `${this.orphans.size} belong to a topic that has been deleted`;
+      const remedy = `Consume them from ${this.topic}, because they may hold back others`;
+      const why = `${this.orphans.size} cannot be: ${this.orphanReason}. ${remedy}`;
       throw new QueueFault("no-such-topic", `${this.replayed} dead letters were replayed, but ${why}`);
     }
     const ranges = (this.ranges ?? []).filter((range) => range.brokerGroup === brokerGroup);
@@ -114,14 +116,15 @@ export class DeadLetters {
   }
 
   private *replay({ brokerGroup, receipt: extraInfo, message }: Popped): Task<void> {
-    const { success, staleReceipt, noTopic } = responseCodes;
+    const { success, staleReceipt, noTopic, illegalMessage } = responseCodes;
     this.hasBegunReplay = true;
-    const { code } = yield* this.ask(brokerGroup, requests.replayDeadLetter, { extraInfo }, [
-      staleReceipt,
-      noTopic,
-    ]);
-    if (code === success) this.replayed += 1;
-    if (code === noTopic) this.orphans.add(`${brokerGroup} ${message.commitLogOffset}`);
+    const accepted = [staleReceipt, noTopic, illegalMessage];
+    const response = yield* this.ask(brokerGroup, requests.replayDeadLetter, { extraInfo }, accepted);
+    if (response.code === success) this.replayed += 1;
+    else if (response.code !== staleReceipt) {
+      this.orphans.add(`${brokerGroup} ${message.commitLogOffset}`);
+      this.orphanReason = remarkOf(response);
+    }
   }
 
   private *release({ brokerGroup, receipt: extraInfo }: Popped): Task<void> {

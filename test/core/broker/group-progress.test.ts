@@ -136,6 +136,28 @@ describe("messages that wait for a retry", () => {
     expect(counts("t")).to.include({ waiting: 5, inFlight: 1, retrying: 3, dead: 1 });
   });
 
+  it("stay dead letters if their group does not consume their topic", () => {
+    const { send, pop, settle } = setUp();
+    const triage = { consumerGroup: "triage" };
+    send("t", "a");
+    settle(requests.sendMessageBack, pop("t")[0]);
+    settle(requests.sendMessageBack, pop("%DLQ%g", triage)[0], triage);
+    const [dead] = pop("%DLQ%triage", triage);
+    expect(settle(requests.replayDeadLetter, dead, triage)).to.equal(17);
+    expect(settle(requests.ackMessage, dead, triage), "it is still open").to.equal(0);
+  });
+
+  it("stay dead letters when those are listed, even after they have expired from their queue", () => {
+    const { broker, send, pop, settle, fail, pull } = setUp();
+    send("t", "a");
+    settle(requests.sendMessageBack, pop("t")[0]);
+    fail(pop("%DLQ%g")[0], 60_000);
+    expect(broker.expireAll()).to.equal(true);
+    broker.clock.pass(60 * second);
+    pull("%DLQ%g");
+    expect([pop("t"), pop("%DLQ%g").map(({ text }) => text)]).to.deep.equal([[], ["a"]]);
+  });
+
   it("become dead letters after the pop's maxReconsumeTimes, and start again when they are replayed", () => {
     const { send, pop, settle, ack, counts } = setUp();
     send("t", "a");

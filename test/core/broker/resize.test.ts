@@ -125,6 +125,28 @@ describe("a change of a topic's queues", () => {
     expect(broker.ask(requests.queryConsumerOffset, { ...queue, queueId: "7" }).fields.offset).to.equal("0");
   });
 
+  it("does so for a group that has only popped so far, too", () => {
+    broker.send("t", "popped");
+    drain();
+    resize(8);
+    const queue = { consumerGroup: "g", topic: "t", queueId: "7" };
+    expect(broker.ask(requests.queryConsumerOffset, queue).fields.offset).to.equal("0");
+  });
+
+  it("is not made by a request to create a topic if it is absent, even a concurrent one", () => {
+    const ifAbsent = { topic: "new", ifAbsent: "true" };
+    broker.peer.post(requests.createTopic, { ...counts(64, 64), ...ifAbsent });
+    expect(
+      [resize(8, 8, ifAbsent), resize(2, 2, ifAbsent)].map(({ fields }) => fields.existed),
+    ).to.deep.equal(["true", "true"]);
+    expect(broker.state.topics.get("new")).to.deep.equal({
+      name: "new",
+      readQueues: 64,
+      writeQueues: 64,
+      permission: 6,
+    });
+  });
+
   it("needs force before format 4, and then waits for every older message", () => {
     broker = new InProcessBroker(undefined, undefined, false);
     resize(4);

@@ -60,6 +60,7 @@ function updatedTopic(current: Topic | undefined, fields: Fields): Topic {
   };
 }
 
+const existed: RemotingResponse = { fields: { existed: "true" } };
 const howToForce = `To change it anyway, add the attribute ${forceAttribute} (mqadmin updateTopic -a ${forceAttribute})`;
 
 function describeHazard({ name, readQueues }: Topic, { kind, queue, group }: ResizeHazard): string {
@@ -89,6 +90,9 @@ function refusalOf(state: BrokerState, topic: Topic): RemotingResponse | undefin
 export function updateTopics({ state, log }: BrokerContext, updates: readonly Fields[], reply: Reply): void {
   const topics = updates.map((fields) => updatedTopic(state.topics.get(fields["topic"] ?? ""), fields));
   const isForced = updates.map((fields) => changesIn(fields).includes(forceAttribute));
+  // Our queue client creates one topic at a time, and must not change one that another client has just created.
+  const ifAbsent = updates[0]?.["ifAbsent"] === "true";
+  if (ifAbsent && topics.some(({ name }) => state.topics.has(name))) return reply(existed);
   if (state.format === 1 && topics.some(({ order, attributes }) => (order ?? attributes) !== undefined))
     return reply(needsUpgrade);
   if (!topics.every(({ name }) => state.admitsTopic(name))) return reply(tooManyTopics);
@@ -96,13 +100,18 @@ export function updateTopics({ state, log }: BrokerContext, updates: readonly Fi
     const refusal = isForced[at] ? undefined : refusalOf(state, topic);
     if (refusal !== undefined) return reply(refusal);
   }
-  // Earlier releases would store the mark as a part of the topic.
+  // Earlier releases would store the marks as a part of the topic.
   const entries = topics.map((topic, at) =>
-    topicEntry(isForced[at] && state.format >= 4 ? { ...topic, isForced: true } : topic),
+    topicEntry(
+      state.format < 4
+        ? topic
+        : { ...topic, ...(isForced[at] && { isForced: true }), ...(ifAbsent && { ifAbsent }) },
+    ),
   );
   log.append(entries, (refusal, applied) => {
     if (refusal !== undefined) return reply(refusal);
     const rejected = topics.find((_, at) => isRefusal(applied[at]?.outcome, refusals.stale));
+    if (rejected !== undefined && ifAbsent) return reply(existed);
     if (rejected !== undefined) {
       const others = topics.length > 1 ? "; other topics of the request may have been changed" : "";
       const remark = `topic ${rejected.name} was not changed, because it has just received messages that the change could strand or reorder${others}. Repeat the request`;

@@ -48,7 +48,14 @@ export class DeadLetters {
       const denied = reply.refusalOf(needsToRead(receipt.topic, bytes));
       if (denied !== undefined) return denied;
       if (origin === undefined) return illegal("the dead letter does not name its original topic");
-      return state.topics.has(origin) ? this.sends.replay(message, receipt, reply) : noTopic(origin);
+      if (!state.topics.has(origin)) return noTopic(origin);
+      // For example, it has taken the message from another group's dead letters. No pop would deliver the retry.
+      if (!state.readers.groupsOf(origin).has(receipt.group))
+        return refuse(
+          responseCodes.noTopic,
+          `the group ${receipt.group} does not consume the topic ${origin}`,
+        );
+      return this.sends.replay(message, receipt, reply);
     };
     respondAfter(reply, this.read(receipt, reply, replay));
   }

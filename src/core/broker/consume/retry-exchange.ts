@@ -3,7 +3,7 @@ import { millisecond } from "../../base/units.ts";
 import type { BrokerContext } from "../context.ts";
 import { orElse } from "../index/message-index.ts";
 import type { Sends } from "../produce/sends.ts";
-import { permissions, retryTopicOf, topicNameRule } from "../protocol/codes.ts";
+import { deadLetterTopicOf, permissions, retryTopicOf, topicNameRule } from "../protocol/codes.ts";
 import { decodeMessage } from "../protocol/message.ts";
 import { hasCopy, type Subscription } from "../state/deliveries.ts";
 import { adoptionEntry } from "../state/entries.ts";
@@ -98,7 +98,8 @@ export class RetryExchange {
    */
   handOver(group: string, { topic, id, first }: Queue): void {
     const { state, clock } = this.context;
-    if (state.format < 4 || this.busy.has(group)) return;
+    // A dead letter returns to its group only by a replay.
+    if (state.format < 4 || this.busy.has(group) || topic === deadLetterTopicOf(group)) return;
     const due: Delivery[] = [];
     let seen = 0;
     for (const delivery of state.deliveries.of(group, topic)?.open.from(id, 0) ?? []) {

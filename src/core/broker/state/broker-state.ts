@@ -414,9 +414,10 @@ export class BrokerState implements Application {
     this.topicsChanged();
   }
 
-  private updateTopic({ isForced, ...topic }: TopicUpdate): Uint8Array | undefined {
+  private updateTopic({ isForced, ifAbsent, ...topic }: TopicUpdate): Uint8Array | undefined {
     const former = this.topics.get(topic.name);
     if (this.format >= 4 && former !== undefined) {
+      if (ifAbsent === true) return refusals.stale;
       if (isForced !== true && resizeHazardOf(this, topic) !== undefined) return refusals.stale;
       if (movesGroups(former, topic)) this.placement.moved(topic.name, this.position);
       this.startAddedQueues(topic, Math.floor(former.readQueues));
@@ -429,7 +430,6 @@ export class BrokerState implements Application {
     const groups = this.readers.groupsOf(topic);
     if (readQueues <= from || groups.size * (readQueues - from) > addedOffsetsMax) return;
     for (const group of groups.keys()) {
-      if (this.deliveries.of(group, topic) !== undefined) continue;
       for (let queue = from; queue < readQueues; queue++)
         if (this.consumed(group, topic, queue) === undefined)
           this.offsets.set(offsetKey(group, topic, queue), this.queue(topic, queue).first);

@@ -159,8 +159,11 @@ export const noteOf = (body: Uint8Array): MessageNote => noteAt(body, 3, message
 export const messageOf = (body: Uint8Array): Uint8Array | undefined =>
   body[0] === kinds.message ? body.subarray(messageStart(body)) : undefined;
 
-/** From format 4, a change that has a `ResizeHazard` is rejected as stale, unless it is forced. */
-export type TopicUpdate = Topic & { readonly isForced?: true };
+/**
+ * From format 4, a change that has a `ResizeHazard` is rejected as stale, unless it is forced. With `ifAbsent`, any
+ * change is.
+ */
+export type TopicUpdate = Topic & { readonly isForced?: true; readonly ifAbsent?: true };
 export const topicEntry = (topic: TopicUpdate): Uint8Array => entry(kinds.topic, toJson(topic));
 export const deleteTopicEntry = (topic: string): Uint8Array => entry(kinds.deleteTopic, toJson(topic));
 export const offsetsEntry = (offsets: readonly OffsetCommit[]): Uint8Array =>

@@ -313,19 +313,16 @@ export class StateModel {
     }
   }
 
-  private updateTopic({ isForced, ...topic }: TopicUpdate, at: number): Outcome {
+  private updateTopic({ isForced, ifAbsent, ...topic }: TopicUpdate, at: number): Outcome {
     const { name } = topic;
     const former = this.format < 4 ? undefined : this.topics.get(name);
-    if (former !== undefined && !isForced && isUnsafe(this, topic)) return "stale";
+    if (former !== undefined && (ifAbsent || (!isForced && isUnsafe(this, topic)))) return "stale";
     if (former !== undefined && isRemapped(former, topic)) this.remappedAt.set(name, at);
     this.topics.set(name, topic);
-    // Groups that pull start at the beginning of an added queue.
+    // Groups start at the beginning of an added queue.
     for (const { id: queue, first: offset } of this.readQueues(name).slice(former?.readQueues ?? Infinity))
-      for (const { group, topic: read } of [...this.offsets.values()])
-        if (
-          read === name &&
-          (this.subscription(group, name) ?? this.committed(group, name, queue)) === undefined
-        )
+      for (const { group, topic: read } of [...this.offsets.values(), ...this.subscriptions.values()])
+        if (read === name && this.committed(group, name, queue) === undefined)
           this.offsets.set(`${group}/${name}/${queue}`, { group, topic: name, queue, offset });
     return undefined;
   }

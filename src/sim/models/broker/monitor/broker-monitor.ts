@@ -463,6 +463,9 @@ export class BrokerMonitor implements ServerModel {
         ...topicExtras(state.topics.get(topic), isForced[at] ? { ...rest, attributes: "" } : rest),
       }),
     );
+    const ifAbsent = updates[0]?.["ifAbsent"] === "true";
+    const existed = { code: 0, fields: { existed: "true" } };
+    if (ifAbsent && topics.some(({ name }) => state.topics.has(name))) return existed;
     if (state.format === 1 && topics.some((topic) => "order" in topic || "attributes" in topic))
       return notServing;
     if (!topics.every(({ name }) => state.admitsTopic(name))) return forbidden;
@@ -475,11 +478,15 @@ export class BrokerMonitor implements ServerModel {
     const commands = topics.map(
       (topic, at): Command => ({
         kind: "topic",
-        topic: isForced[at] && state.format >= 4 ? { ...topic, isForced: true } : topic,
+        topic:
+          state.format < 4
+            ? topic
+            : { ...topic, ...(isForced[at] && { isForced: true }), ...(ifAbsent && { ifAbsent }) },
       }),
     );
     return afterWrite(this.write(...commands), (stored) => {
-      if (stored.some(({ outcome, isReported }) => isReported && outcome === "stale")) return { code: 604 };
+      if (stored.some(({ outcome, isReported }) => isReported && outcome === "stale"))
+        return ifAbsent ? existed : { code: 604 };
       return stored.every(({ isReported }) => isReported) ? success : outcomeUnknown;
     });
   }

@@ -111,7 +111,8 @@ function replayOf(
   ];
   if (rights !== undefined && !mayRead(rights, message)) return forbidden;
   if (origin === undefined) return { code: 13 };
-  if (!context.state().topics.has(origin)) return noTopic;
+  if (!context.state().topics.has(origin) || !context.state().topicsOf(settles.group).includes(origin))
+    return noTopic;
   return context.state().admitsTopic(topic)
     ? copyCommand(context, message, topic, { settles }, 0)
     : forbidden;

@@ -56,6 +56,7 @@ export class Administrator {
           readQueueNums: count(),
           writeQueueNums: count(),
           perm: dice.pick([6, 6, 7, 4, 2, 0, undefined]),
+          ifAbsent: dice.oneIn(6) ? "true" : undefined,
           order: dice.pick(["true", "false", undefined, undefined]),
           attributes: dice.pick(["+message.type=FIFO", "-message.type", "+force=true", "", undefined]),
         };
