@@ -111,6 +111,15 @@ describe("messages that wait for a retry", () => {
       expect(popped).to.have.length(4 * maxMsgNums);
     });
 
+  it("do not keep the new messages from coming from each queue in turn", () => {
+    const { broker, pop } = setUp();
+    for (const e of ["0", "0", "0", "1", "1", "1"]) broker.send("t", "a", {}, { d: "2", e });
+    const popped = numbers(7).flatMap(() => pop("t", { maxMsgNums: 1, invisibleTime: 0 }));
+    expect(popped.filter(({ attempt }) => attempt === 1).map(({ queue }) => queue)).to.deep.equal([
+      0, 1, 0, 1,
+    ]);
+  });
+
   it("stop a group at the leader's limit, which is reported, and which a replica need not share", () => {
     const { broker, send, pop, ack, counts } = setUp({ unacknowledgedMax: 2 });
     send("t", "a", "b", "c");
