@@ -41,6 +41,15 @@ export class SortedList<T> {
     if (chunk.length > this.chunkMax) this.chunks.splice(at + 1, 0, chunk.splice(chunk.length >>> 1));
   }
 
+  /** Fills an empty list, much faster than `add`. It sorts the array. */
+  fill(items: T[]): void {
+    assert(this.size === 0, "only an empty list is filled");
+    items.sort(this.compare);
+    for (let at = 0; at < items.length; at += this.chunkMax)
+      this.chunks.push(items.slice(at, at + this.chunkMax));
+    this.size = items.length;
+  }
+
   /** @param item must be in the list. */
   delete(item: T): void {
     const isBefore = (other: T): boolean => this.compare(other, item) < 0;

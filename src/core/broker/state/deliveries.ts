@@ -115,10 +115,9 @@ export class Deliveries {
   /** Call once the tables have been restored. */
   restored(isPaged: boolean): void {
     this.isPaged = isPaged;
-    for (const { listed, open } of this.groups.values())
-      for (const delivery of listed.values()) open.add(delivery);
-    for (const [key, page] of this.pages.entries())
-      for (const delivery of page) this.groups.get(key)?.open.add(delivery);
+    const byGroup = new Map(Array.from(this.groups, ([key, { listed }]) => [key, [...listed.values()]]));
+    for (const [key, page] of this.pages.entries()) byGroup.get(key)?.push(...page);
+    for (const [key, deliveries] of byGroup) this.groups.get(key)?.open.fill(deliveries);
   }
 
   /** A group's progress, for a change in place. */

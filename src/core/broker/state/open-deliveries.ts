@@ -104,6 +104,19 @@ export class OpenDeliveries {
     if (delivery.order !== undefined) this.held.add(heldKey(delivery));
   }
 
+  /** Builds an empty index at once. It sorts the array. */
+  fill(deliveries: Delivery[]): void {
+    this.all.fill(deliveries);
+    const byList = new Map<SortedList<Delivery>, Delivery[]>();
+    for (const delivery of deliveries) {
+      const list = this.deadlineListOf(delivery);
+      if (!byList.has(list)) byList.set(list, []);
+      byList.get(list)?.push(delivery);
+      if (delivery.order !== undefined) this.held.add(heldKey(delivery));
+    }
+    for (const [list, items] of byList) list.fill(items);
+  }
+
   /** Both must have the same place and message group. */
   replace(old: Delivery, delivery: Delivery): void {
     this.unlink(old);
@@ -115,13 +128,17 @@ export class OpenDeliveries {
     if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
   }
 
+  private deadlineListOf({ origin, hasFailed }: Delivery): SortedList<Delivery> {
+    let deadlines = this.byOrigin.get(origin);
+    if (deadlines === undefined) {
+      deadlines = { leased: new SortedList(byDeadline), failed: new SortedList(byDeadline) };
+      this.byOrigin.set(origin, deadlines);
+    }
+    return hasFailed ? deadlines.failed : deadlines.leased;
+  }
+
   private link(delivery: Delivery): void {
-    const deadlines = this.byOrigin.get(delivery.origin) ?? {
-      leased: new SortedList(byDeadline),
-      failed: new SortedList(byDeadline),
-    };
-    this.byOrigin.set(delivery.origin, deadlines);
-    (delivery.hasFailed ? deadlines.failed : deadlines.leased).add(delivery);
+    this.deadlineListOf(delivery).add(delivery);
     this.all.add(delivery);
   }
 

@@ -36,7 +36,7 @@ describe("a broker that has lost its index", () => {
 });
 
 describe("a group with a member of an older version", () => {
-  it("writes format 1, and carries its delayed messages and deliveries into format 3", () => {
+  it("writes format 1, and carries its delayed messages and deliveries into the latest format", () => {
     const broker = new InProcessBroker(undefined, undefined, false);
     const pop = () =>
       broker.ask(requests.popMessage, { consumerGroup: "g", topic: "t", invisibleTime: "20000" });
@@ -49,6 +49,6 @@ describe("a group with a member of an older version", () => {
     broker.mayUpgrade = true;
     broker.clock.pass(31 * second);
     expect([pop().fields.receipts, pop().fields.receipts]).to.deep.equal(["0:0:2", "0:1:1"]);
-    expect(version()).to.equal(3);
+    expect(version()).to.equal(4);
   });
 });
