@@ -2,6 +2,7 @@ import { runSteps, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond } from "../base/units.ts";
 import { requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
+import { invisibleMsMax } from "../broker/protocol/request-rules.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import { QueueFault, remarkOf } from "./fault.ts";
 import type { TopicLeaders } from "./topic-leaders.ts";
@@ -28,6 +29,8 @@ export class Lease {
   loss: QueueFault | undefined;
   onLost: (reason: QueueFault) => void = () => undefined;
   private readonly terms: LeaseTerms;
+  /** What each renewal asks the broker for. At least `leaseMs`. */
+  private invisibleMs: number;
   private expiresAt: Micros = 0;
   /** The next renewal or, during one, the expiry. Not armed once the lease has ended. */
   private timer: Timer | undefined;
@@ -39,8 +42,22 @@ export class Lease {
     this.terms = terms;
     this.brokerGroup = brokerGroup;
     this.receipt = receipt;
+    this.invisibleMs = terms.leaseMs;
     this.attempt = Number(receipt.split(":")[2]);
     this.grantedAt(terms.clock.monotonic());
+  }
+
+  /** Unlike `loss`, this does not wait for a timer, which cannot fire while the event loop is blocked. */
+  get hasExpired(): boolean {
+    return this.loss !== undefined || this.terms.clock.monotonic() >= this.expiresAt;
+  }
+
+  /** If the worker dies from now on, this job is redelivered later than its others. */
+  *lengthen(): Task<void> {
+    this.invisibleMs = Math.min(2 * this.terms.leaseMs, invisibleMsMax);
+    const fields = { invisibleTime: String(this.invisibleMs) };
+    const response = yield* this.call(requests.changeInvisibleTime, fields, () => this.hasEnded);
+    if (response?.code !== responseCodes.success) this.lose("it could not be extended");
   }
 
   private grantedAt(start: Micros): void {
@@ -70,7 +87,7 @@ export class Lease {
     };
     const response = yield* this.call(
       requests.changeInvisibleTime,
-      { invisibleTime: String(leaseMs) },
+      { invisibleTime: String(this.invisibleMs) },
       isOver,
     );
     this.renewal = undefined;

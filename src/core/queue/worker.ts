@@ -64,6 +64,12 @@ export class Worker {
   private readonly acknowledger: Acknowledger;
   /** Jobs for which no handler is free. There are some only if several broker groups have delivered at once. */
   private readonly waiting = new LinkedQueue<HeldJob>();
+  /**
+   * Jobs that have had several deliveries without a result. One of them may crash its workers, so they run one at a time,
+   * each with a longer lease. After a crash, the others then return without it.
+   */
+  private readonly suspects = new LinkedQueue<HeldJob>();
+  private runningSuspect: Lease | undefined;
   /** At most `concurrency`. */
   private readonly running = new Set<Lease>();
   /** The results that no broker has confirmed yet. */
@@ -106,7 +112,8 @@ export class Worker {
     if (this.state === "ended") return;
     this.state = "ended";
     this.stopTimer?.cancel();
-    for (const { lease } of this.waiting.take(() => true)) lease.end();
+    for (const { lease } of [this.waiting, this.suspects].flatMap((jobs) => jobs.take(() => true)))
+      lease.end();
     for (const lease of this.running) lease.lose(why);
     this.leaders.close();
     this.events.ended(this.failure);
@@ -114,8 +121,11 @@ export class Worker {
 
   private receive(deliveries: readonly Popped[]): void {
     if (this.state === "ended") return;
-    for (const { brokerGroup, receipt, message } of deliveries)
-      this.waiting.push({ job: jobOf(message), lease: new Lease(this.terms, brokerGroup, receipt) });
+    for (const { brokerGroup, receipt, message } of deliveries) {
+      const lease = new Lease(this.terms, brokerGroup, receipt);
+      const isSuspect = lease.attempt > this.settings.attempts + 1;
+      (isSuspect ? this.suspects : this.waiting).push({ job: jobOf(message), lease });
+    }
     this.startHandlers();
     this.scheduleAdvance();
   }
@@ -135,7 +145,7 @@ export class Worker {
     this.startHandlers();
     if (this.state === "stopping") return this.continueStop();
     const { concurrency } = this.settings;
-    const free = concurrency - this.running.size - this.waiting.size;
+    const free = concurrency - this.running.size - this.waiting.size - this.suspects.size;
     if (free <= 0) this.fetcher.withdraw(busyWithdrawalDelay);
     else if (this.unsettled < concurrency + unsettledMax) this.fetcher.fetch(free);
     this.reportOutage();
@@ -164,26 +174,49 @@ export class Worker {
   }
 
   private startHandlers(): void {
-    while (this.running.size < this.settings.concurrency && this.waiting.size > 0) {
-      const held = this.waiting.shift() as HeldJob;
-      const { job, lease } = held;
+    while (this.running.size < this.settings.concurrency) {
+      const suspect = this.runningSuspect === undefined ? this.suspects.shift() : undefined;
+      const held = suspect ?? this.waiting.shift();
+      if (held === undefined) return;
+      const { lease } = held;
       if (lease.loss !== undefined) continue;
       this.running.add(lease);
-      this.events.run(job, lease, (result) => {
-        this.running.delete(lease);
-        if (this.state === "ended") return;
-        this.unsettled += 1;
-        runSteps(this.settle(held, result), () => {
-          this.unsettled -= 1;
-          this.scheduleAdvance();
-        });
+      if (suspect === undefined) this.run(held);
+      else {
+        this.runningSuspect = lease;
+        runSteps(lease.lengthen(), () =>
+          lease.loss === undefined ? this.run(held) : this.freeHandler(lease),
+        );
+      }
+    }
+  }
+
+  private run(held: HeldJob): void {
+    this.events.run(held.job, held.lease, (result) => {
+      if (this.state === "ended") return;
+      this.unsettled += 1;
+      runSteps(this.settle(held, result), () => {
+        this.unsettled -= 1;
         this.scheduleAdvance();
       });
-    }
+      this.freeHandler(held.lease);
+    });
+  }
+
+  private freeHandler(lease: Lease): void {
+    this.running.delete(lease);
+    if (this.runningSuspect === lease) this.runningSuspect = undefined;
+    this.scheduleAdvance();
   }
 
   private *settle({ job, lease }: HeldJob, result: JobResult): Task<void> {
     const { topic, group, attempts } = this.settings;
+    if (lease.hasExpired) {
+      const why =
+        lease.loss?.message ??
+        `the event loop was blocked for longer than leaseMs (${this.settings.leaseMs})`;
+      this.warn(job, `it may run again, because ${why}`);
+    }
     if (result.kind === "completed") return yield* this.report(job, this.acknowledge(lease));
     // The handler has probably failed because of its signal, which is no fault of the job.
     if (lease.loss !== undefined) return;

@@ -291,6 +291,15 @@ describe("a queue client on two broker groups with TLS and access control @slow"
     expect((await take(topic, 1))[0].attempt).to.equal(2);
   });
 
+  it("reports a handler that has blocked the event loop beyond its lease", async () => {
+    const topic = await newTopic();
+    await queue.send(topic, "blocks");
+    const errors = [];
+    const block = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_050);
+    await take(topic, 1, { leaseMs: 1_000, onError: ({ message }) => errors.push(message) }, block);
+    expect(errors.join()).to.match(/it may run again, because the event loop was blocked/);
+  });
+
   it("decompresses what Apache's producers have compressed, and refuses a corrupt body", async () => {
     const topic = await newTopic();
     const tls = { material: authority.material(authority.client("admin")), clientAuth: true };

@@ -42,11 +42,13 @@ interface Probe {
 
 /** The real queue client on a broker group: producers, workers that crash and stall, and an operator. */
 class JobQueues extends BrokerGroups {
-  readonly restWithin: Micros = 90 * second;
+  readonly restWithin: Micros = 120 * second;
   private readonly world: ServiceWorld;
   private readonly history: JobHistory;
   private readonly workers: SupervisedWorker[] = [];
   private activeProbe: Probe | undefined;
+  private crasherBatch: readonly TrackedJob[] = [];
+  private idPrefixes = 0;
   /** What the final checks are waiting for. Undefined once they have passed. */
   private finalStep: string | undefined = "the topic is created";
 
@@ -106,8 +108,8 @@ class JobQueues extends BrokerGroups {
     yield* this.checkFinally(operator);
   }
 
-  private producerOf({ context, host }: QueueProcess): Producer {
-    return new Producer(context, () => host.client.toString(16).padStart(20, "0"));
+  private producerOf({ context }: QueueProcess): Producer {
+    return new Producer(context, () => (++this.idPrefixes).toString(16).padStart(20, "0"));
   }
 
   /** Each producer has its own keys, because only the sends of one client have an order. */
@@ -192,6 +194,7 @@ class JobQueues extends BrokerGroups {
     );
     // Duplicates, and jobs whose send had an unknown outcome, may still be on their way to the dead letters.
     yield* this.runProbe(operator);
+    yield* this.runCrasher(operator);
     yield* this.readDeadLetters(operator);
     history.beginReplay();
     for (const group of groups) {
@@ -243,7 +246,34 @@ class JobQueues extends BrokerGroups {
       history.fail("queue-worker", job, `has the attempts ${seen.join(", ")} of ${attempts}`);
   }
 
+  /** One job crashes every worker of the first group. The jobs that are sent with it must not die of that. */
+  private *runCrasher(operator: QueueProcess): Task<void> {
+    const { history } = this;
+    const producer = this.producerOf(operator);
+    const jobs = [true, false, false].map((isPoison) => history.add({ data: new Uint8Array(1) }, isPoison));
+    this.crasherBatch = jobs;
+    for (const job of jobs)
+      producer.send(topic, job, 30 * second, (error, id) => history.sent(job, error, id));
+    yield* this.until(
+      operator,
+      () => history.unfinished(true),
+      () => this.readDeadLetters(operator),
+    );
+    this.crasherBatch = [];
+    for (const job of jobs)
+      if (!job.isPoison && history.handlingOf(job, groups[0]).isDead)
+        history.fail(
+          "queue-worker",
+          job,
+          "becomes a dead letter, because another job has crashed its workers",
+        );
+  }
+
   private planFor(group: string, job: TrackedJob, lease: Lease): HandlerPlan | undefined {
+    if (this.crasherBatch.includes(job))
+      return job.isPoison && group === groups[0]
+        ? { time: millisecond, result: { kind: "crashed" } }
+        : { time: 20 * millisecond, result: { kind: "completed" } };
     const { activeProbe: probe, world } = this;
     if (probe?.job !== job) return undefined;
     if (world.now() < (probe.notBefore.get(group) as Micros))

@@ -10,7 +10,7 @@ import type { QueueProcess } from "./queue-process.ts";
 /** How a handler behaves. */
 export interface HandlerPlan {
   readonly time: Micros;
-  readonly result: JobResult;
+  readonly result: JobResult | { readonly kind: "crashed" };
 }
 
 export interface WorkerRun {
@@ -110,6 +110,10 @@ export class SupervisedWorker {
       });
     emit("starts");
     process.after(time, () => {
+      if (result.kind === "crashed") {
+        process.crash();
+        return this.start();
+      }
       emit(result.kind === "completed" ? "completes" : "fails");
       if (result.kind === "completed") history.completed(group, job);
       done(result);
