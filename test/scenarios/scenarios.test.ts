@@ -81,8 +81,10 @@ describe("the scenarios", () => {
       this.timeout(60_000);
       // A service picks its sizes from its seed.
       const sizes = scenario.nodes.length > 0 ? scenario.nodes.map((nodes) => ({ nodes })) : [{}];
+      // The seed of an overload scenario selects its case, and the first is a handful of very large writes.
+      const seed = /^(log|broker|ledger|stream)-overload$/.test(scenario.name) ? 3 : 1;
       for (const size of sizes) {
-        const { verdict, violation, acked, events, simulatedMicros } = runSeed(scenario, 1, {
+        const { verdict, violation, acked, events, simulatedMicros } = runSeed(scenario, seed, {
           ...size,
           duration: 6 * second,
         });
