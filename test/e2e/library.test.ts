@@ -89,14 +89,18 @@ describe("e2e: the library and the service", function () {
     expect(indexes).to.deep.equal(indexes.map((_, at) => (indexes[0] as number) + at));
     const error = await faultOf(client.append(new Uint8Array(entryBodyBytesMax + 1)));
     expect([error.code, error.retry]).to.deep.equal(["entry-too-large", "never"]);
-    const none = await Promise.allSettled(Array.from({ length: 25_000 }, () => client.append("")));
-    const refused = none.flatMap((one) => (one.status === "rejected" ? [one.reason as LogError] : []));
-    expect(refused.length)
-      .to.be.above(1_000)
-      .and.below(none.length / 2);
-    expect(new Set(refused.map(({ code, retry }) => `${code} ${retry}`))).to.deep.equal(
-      new Set(["pending-full later"]),
+    // The client holds 262 MiB.
+    const [flooded, large] = [cluster.client(), new Uint8Array(1_024 * 1_024)];
+    const faults = Array.from({ length: 300 }, () =>
+      flooded.append(large).then(
+        () => undefined,
+        (fault) => fault,
+      ),
     );
+    expect(await faults.at(-1)).to.include({ code: "pending-full", retry: "later" });
+    await flooded.close();
+    const refused = (await Promise.all(faults)).filter((fault) => fault?.code === "pending-full");
+    expect(refused.length).to.be.within(300 - 262, 300 - 260);
   });
 
   it("sends the original data even if the caller modifies its buffer", async () => {

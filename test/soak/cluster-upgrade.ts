@@ -213,7 +213,7 @@ class ClusterUpgrade {
       () => "it started",
       (error: Error) => error.message,
     );
-    if (!/exited with 78.*format version 5/s.test(result))
+    if (!/exited with 78.*format version 7/s.test(result))
       this.outcome.problems.push(`the old release did not refuse a finalized directory: ${result}`);
   }
 }
