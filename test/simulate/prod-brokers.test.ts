@@ -24,11 +24,12 @@ describe("the real brokers and gRPC proxy", () => {
 
   it("delay no message for a gRPC consumer that has left", async () => {
     const probes = [];
-    const isReleased = (probe) => probe.afterDepartureMs !== undefined && probe.delivery.attempt > 1;
-    // In some seeds, every last pop ends before the message is sent.
-    for (let seed = 1; seed <= 30 && (isFull || !probes.some(isReleased)); seed++)
+    for (let seed = 1; seed <= (isFull ? 30 : 2); seed++)
       probes.push(...(await simulate({ ...departures, seed })).runs[0].value);
-    expect(probes.filter(isReleased), "messages that a last pop took").to.not.have.length(0);
+    const early = probes.filter(({ afterDepartureMs }) => afterDepartureMs <= lastPopMsMax);
+    expect(early, "messages that a last pop could take").to.not.have.length(0);
+    // The proxy withdraws the pop as soon as it notices the departure.
+    expect(early.filter(({ delivery }) => delivery.attempt > 1)).to.deep.equal([]);
     const later = probes.filter(({ afterDepartureMs }) => afterDepartureMs > lastPopMsMax);
     expect(later, "messages after the last pop").to.not.have.length(0);
   });

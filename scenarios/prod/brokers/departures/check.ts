@@ -13,7 +13,7 @@ export interface Probe {
 export const invisibleMs = 5_000;
 /** The time for a departure to reach the proxy. Until then, the proxy may still send messages to the consumer. */
 export const noticeMs = 200;
-/** The proxy's last pop for a consumer lasts a second, and the broker looks for expired pops every 100 ms. */
+/** A last pop that cannot be withdrawn lasts a second, and the broker looks for expired pops every 100 ms. */
 export const lastPopMsMax: number = noticeMs + 1_300;
 /** A released message is redelivered after a second. */
 export const delayMsMax = 2_500;
