@@ -16,7 +16,10 @@ describe("bench @slow", () => {
         encoding: "utf8",
       });
     for (const [args, reported] of [
-      [["--help"], /^Usage: npm run bench -- NAME[\s\S]*\n {2}append\n[\s\S]*\n {2}metadata\n {2}queue\n {2}sim\n/],
+      [
+        ["--help"],
+        /^Usage: npm run bench -- NAME[\s\S]*\n {2}append\n[\s\S]*\n {2}metadata\n {2}queue\n {2}sim\n/,
+      ],
       [["sim", "--help"], /^Usage: npm run bench -- sim[\s\S]*--rounds N/],
       [["append", "--help"], /^Usage: npm run bench -- append[\s\S]*--/],
       [["metadata", "--help"], /^Usage: npm run bench -- metadata[\s\S]*--in-flight N,N/],
