@@ -1,5 +1,5 @@
 import { type Task, wait } from "../base/task.ts";
-import { type Micros, millisecond, second } from "../base/units.ts";
+import { type Micros, second } from "../base/units.ts";
 import type { RemotingRequest } from "../broker/client/remoting-links.ts";
 import { groupsIn, type RegisteredGroup, type TopicRoute } from "../broker/client/topic-route.ts";
 import { fixedTopicFields, permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
@@ -8,7 +8,7 @@ import { Backoff } from "../io/backoff.ts";
 import { asFault } from "../io/faults.ts";
 import { pause } from "../io/pause.ts";
 import { closedFault, QueueFault, refusalOf, remarkOf } from "./fault.ts";
-import type { QueueContext } from "./topic-leaders.ts";
+import { type QueueContext, retryDelays } from "./topic-leaders.ts";
 
 export interface NewTopic {
   readonly name: string;
@@ -20,7 +20,6 @@ export interface NewTopic {
 
 const responseTimeout: Micros = 3 * second;
 const lookUpTimeout: Micros = second;
-const retryDelays = { min: 20 * millisecond, max: 500 * millisecond };
 /** How long a topic that only some groups have may be in creation by another client. */
 const creationTimeMax: Micros = 2 * second;
 

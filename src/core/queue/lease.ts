@@ -71,7 +71,6 @@ export class Lease {
 
   private *renew(): Task<void> {
     const { clock, leaders, leaseMs } = this.terms;
-    const startedAt = clock.monotonic();
     this.timer = clock.at(this.expiresAt, () =>
       this.lose(
         `it was not renewed for ${leaseMs} ms: ${leaders.problem ?? "the process was blocked or slow"}`,
@@ -80,7 +79,7 @@ export class Lease {
     const renewal: Lease["renewal"] = {};
     this.renewal = renewal;
     // The broker's new deadline counts from a time after that of the attempt.
-    let attemptedAt = startedAt;
+    let attemptedAt = clock.monotonic();
     const isOver = (): boolean => {
       attemptedAt = clock.monotonic();
       return this.hasEnded;

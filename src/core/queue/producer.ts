@@ -6,8 +6,8 @@ import type { QueueContext } from "./topic-leaders.ts";
 import { overloadedFault, sizeOf, TopicSender, type WithdrawSend } from "./topic-sender.ts";
 
 /** Limits on the sends of one client that have not ended. */
-export const pendingSendsMax = 262_144;
-export const pendingBytesMax: number = 256 * mebibyte;
+const pendingSendsMax = 262_144;
+const pendingBytesMax = 256 * mebibyte;
 /** Beyond this many topics, the idle ones are forgotten. */
 const sendersMax = 1_024;
 const idCounterMax = 0xffff;

@@ -48,7 +48,10 @@ const transferTimePerByte: Micros = 8;
 const leaderCheckInterval: Micros = second;
 /** The patience with a request that waits on purpose. An idle worker then causes few lookups. */
 const idleCheckInterval: Micros = 3 * second;
-const retryDelays = { min: 20 * millisecond, max: 500 * millisecond };
+export const retryDelays: { readonly min: Micros; readonly max: Micros } = {
+  min: 20 * millisecond,
+  max: 500 * millisecond,
+};
 /** After this long without a failure, the next retry is prompt again. */
 const calmTime: Micros = 2 * second;
 /** Responses after which the same request may succeed later, or at another broker. It has had no effect. */

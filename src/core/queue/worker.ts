@@ -43,7 +43,7 @@ interface HeldJob {
  * A delivery counts as an attempt even if no handler finishes it, as when its response is lost or its worker crashes.
  * The broker allows this many beyond the last attempt, and so ends a job that crashes every worker.
  */
-export const spareDeliveries = 5;
+const spareDeliveries = 5;
 /** Results that may await the broker's response, beyond one for each handler, before the worker takes no more jobs. */
 const unsettledMax = 64;
 /** A worker that is busy for this long withdraws its pops, so that idle workers get the next jobs. */

@@ -117,7 +117,7 @@ export class ConsumerGroups {
     }
   }
 
-  /** Whether a commit is a running consumer's. Only its own broker can tell, so it forwards no others. */
+  /** Whether a commit is a running consumer's. Only its own broker knows that, so it forwards no others. */
   isLiveCommit(connection: WireConnection, fields: Fields): boolean {
     return this.isConsumer(connection, fields) && !this.stale.isStale(connection, fields);
   }
@@ -132,7 +132,7 @@ export class ConsumerGroups {
     const { topic = "", consumerGroup: group = "" } = fields;
     const { state, groups, clients } = this.context;
     const { permission = permissions.read } = state.topics.get(topic) ?? {};
-    // The field tells these refusals, which an operator will lift, from missing access rights.
+    // The field distinguishes these refusals, which an operator will lift, from missing access rights.
     const forbid = (why: string): RemotingResponse => ({
       ...refuse(responseCodes.forbidden, why),
       fields: { paused: "true" },

@@ -163,7 +163,7 @@ export class Renewals {
     }
   }
 
-  /** The first renewal tells the broker that its consumer has returned. */
+  /** The first renewal notifies the broker that its consumer has returned. */
   private resume({ remainingMs, ...message }: ParkedMessage, now: number): void {
     const { client, attemptId: id, receipt } = message;
     const key = `${client} ${id}`;
