@@ -5,6 +5,8 @@ export type { AppendResult } from "../core/client/client.ts";
 export type { MemberStatus, NodeStatus } from "../core/commitlog/protocol.ts";
 export type { LedgerFaultCode } from "../core/ledger/fault.ts";
 export { LedgerFault } from "../core/ledger/fault.ts";
+export type { LockFaultCode } from "../core/lock/fault.ts";
+export { LockFault } from "../core/lock/fault.ts";
 export { jsonOutcome, Refusal } from "../core/program/json-outcome.ts";
 export type { QueueFaultCode } from "../core/queue/fault.ts";
 export { QueueFault } from "../core/queue/fault.ts";
@@ -34,6 +36,8 @@ export type {
 } from "./ledger/ledger-options.ts";
 export type { ReadHandle, ReadHandle as ReadLedger } from "./ledger/read-handle.ts";
 export type { WriteHandle, WriteHandle as WrittenLedger } from "./ledger/write-handle.ts";
+export { LockClient } from "./lock/lock-client.ts";
+export type { Lock, LockClientOptions } from "./lock/lock-options.ts";
 export { deadLetterTopic, QueueClient } from "./queue/queue-client.ts";
 export type {
   CreateTopicOptions,

@@ -28,6 +28,7 @@ const prodLayers = [
   "service",
   "log",
   "metadata",
+  "lock",
   "ledger",
   "stream",
   "broker",
@@ -104,6 +105,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/storage/format/",
   ],
   "src/core/queue/": ["src/core/queue/", "src/core/broker/", "src/core/base/", "src/core/io/"],
+  "src/core/lock/": ["src/core/lock/", "src/core/base/", "src/core/io/"],
   "src/core/name-server/": ["src/core/name-server/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/metadata/": [
     "src/core/metadata/",
@@ -198,6 +200,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 };
 
 const syncOnly = [
+  "src/core/lock/",
   "src/core/wire/",
   "src/core/stream/",
   "src/core/raft/",

@@ -9,10 +9,10 @@ import {
   type ZnodeStat,
 } from "../io/metadata.ts";
 import { retried } from "../io/metadata-retries.ts";
+import { createParents } from "../io/parents.ts";
 import { PeriodicTask, type TaskPorts } from "../io/periodic-task.ts";
 import { type Ages, ageAt, provenAges, thinned } from "../io/proven-age.ts";
 import { findZnode } from "../ledger/metadata/unless-missing.ts";
-import { createParents } from "./parents.ts";
 import { proxiesNode } from "./proxy-members.ts";
 
 /**

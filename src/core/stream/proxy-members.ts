@@ -2,8 +2,8 @@ import { type Task, wait } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import { isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
+import { createParents } from "../io/parents.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
-import { createParents } from "./parents.ts";
 
 interface Endpoint {
   readonly host: string;

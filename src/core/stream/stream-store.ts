@@ -14,9 +14,9 @@ import {
   type ZnodeStat,
 } from "../io/metadata.ts";
 import { retried, withRetries } from "../io/metadata-retries.ts";
+import { createParents } from "../io/parents.ts";
 import { StreamFault } from "./fault.ts";
 import { type AgeOf, readProvenAges } from "./namespace-ages.ts";
-import { createParents } from "./parents.ts";
 import {
   decodeSegment,
   encodeSegment,

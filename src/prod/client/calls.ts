@@ -10,6 +10,8 @@ import type { CallOptions } from "./client-options.ts";
 export interface CallLimits {
   readonly timeoutMs: number | undefined;
   readonly signal: CallOptions["signal"];
+  /** The initial value of `RunningCall.waitingFor`. */
+  readonly waitingFor?: RunningCall["waitingFor"];
 }
 
 /** Why the caller stopped waiting for a call. */
@@ -30,6 +32,8 @@ export interface RunningCall {
    * @returns what may have happened, such as "the ledger may have been deleted"; undefined if nothing did.
    */
   abandon: (() => string | undefined) | undefined;
+  /** Called at a timeout, before `abandon`. @returns what completes "timed out waiting for". */
+  waitingFor: (() => string | undefined) | undefined;
 }
 
 /** Turns callback-style operations into promises that obey a timeout and an abort signal. */
@@ -60,11 +64,14 @@ export class Calls {
   }
 
   /** @param start is not called if the signal is already aborted. If it throws, the promise rejects. */
-  run<T>({ timeoutMs, signal }: CallLimits, start: (done: Done<T>, call: RunningCall) => void): Promise<T> {
+  run<T>(
+    { timeoutMs, signal, waitingFor }: CallLimits,
+    start: (done: Done<T>, call: RunningCall) => void,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
       this.checkNotAborted(signal);
       this.turns.enter();
-      const call = { isOver: false, abandon: undefined as RunningCall["abandon"] };
+      const call = { isOver: false, abandon: undefined as RunningCall["abandon"], waitingFor };
       let timer: Timer | undefined;
       const done: Done<T> = (error, value) => {
         if (!call.isOver && timer !== undefined && --this.timedCalls === 0) this.latestDeadline = 0;
@@ -88,9 +95,11 @@ export class Calls {
         const deadline = this.clock.monotonic() + Math.ceil(timeoutMs * 1_000);
         this.timedCalls += 1;
         this.latestDeadline = Math.max(this.latestDeadline, deadline);
-        timer = this.clock.at(deadline, () =>
-          interrupt({ code: "timeout", message: `timed out after ${timeoutMs} ms`, cause: undefined }),
-        );
+        timer = this.clock.at(deadline, () => {
+          const awaited = call.waitingFor?.();
+          const message = `timed out after ${timeoutMs} ms${awaited ? ` waiting for ${awaited}` : ""}`;
+          interrupt({ code: "timeout", message, cause: undefined });
+        });
       }
       try {
         start(done, call);

@@ -141,9 +141,16 @@ export function checkedUnicode(text: string, what = "an entry"): string {
 const timeoutMsMax = 2 ** 31 - 1;
 
 /** @throws LogError bad-configuration unless the time is above 0. */
-export function checkedTimeoutMs(timeoutMs: number): number {
+export function checkedTimeoutMs(timeoutMs: number, what = "timeoutMs"): number {
   if (typeof timeoutMs === "number" && timeoutMs > 0) return Math.min(timeoutMs, timeoutMsMax);
-  throw new LogError("bad-configuration", `timeoutMs is ${shown(timeoutMs)}; it must be above 0`);
+  throw new LogError("bad-configuration", `${what} is ${shown(timeoutMs)}; it must be above 0`);
+}
+
+/** @throws LogError bad-configuration. */
+export function checkedZkServers(given: string | undefined): string {
+  const servers = checkedText("zkServers", given ?? "127.0.0.1:2181");
+  if (/^[^\s,/]+:\d{1,5}(,[^\s,/]+:\d{1,5})*$/.test(servers)) return servers;
+  throw new LogError("bad-configuration", `zkServers is ${shown(servers)}; allowed: host:port,...`);
 }
 
 /** @throws LogError bad-configuration, so that the truthy string "false" cannot enable anything. */

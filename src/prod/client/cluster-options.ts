@@ -4,12 +4,12 @@ import type { TlsOptions } from "./client-options.ts";
 /** Which connections to a bookie cluster use TLS: those to the metadata servers, to the bookies, both or neither. */
 export type ClusterTls = "all" | "metadata" | "bookies" | "none";
 
-/** How a client of ledgers or streams authenticates. */
+/** How a client of ledgers, streams or locks authenticates. */
 export interface ClusterOptions {
   /** The CA, and this client's certificate and key: paths of PEM files, or their contents. */
   readonly tls?: TlsOptions;
   /**
-   * Where `tls` applies. There is no fallback to plaintext. The default is `all` for a `LedgerClient`, and `none` for a
+   * Where `tls` applies. There is no fallback to plaintext. The default is `all`, but `none` for a
    * `StreamClient`, which always uses `tls` for write proxies.
    */
   readonly clusterTls?: ClusterTls;

@@ -6,7 +6,13 @@ import { LedgerFault } from "../../core/ledger/fault.ts";
 import { Turns } from "../base/turn.ts";
 import { checkedLimits, tolerantCall } from "../client/call-options.ts";
 import { type CallLimits, Calls, type RunningCall } from "../client/calls.ts";
-import { checkedObject, checkedText, checkedTimeoutMs, checkKeys } from "../client/client-input.ts";
+import {
+  checkedObject,
+  checkedText,
+  checkedTimeoutMs,
+  checkedZkServers,
+  checkKeys,
+} from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import { readAccess } from "../client/cluster-access.ts";
 import { warnOnce } from "../client/command-access.ts";
@@ -151,15 +157,15 @@ type ClientSettings = Required<Pick<LedgerClientOptions, "zkServers" | "ledgersR
 
 function checkedClient(options: LedgerClientOptions): ClientSettings {
   checkKeys(checkedObject("options", options), clientOptionNames);
-  const zkServers = checkedText("zkServers", options.zkServers ?? "127.0.0.1:2181");
+  const zkServers = checkedZkServers(options.zkServers);
   const ledgersRoot = checkedText("ledgersRoot", options.ledgersRoot ?? "/ledgers");
-  if (!/^[^\s,/]+:\d{1,5}(,[^\s,/]+:\d{1,5})*$/.test(zkServers))
-    throw new LedgerFault(
-      "bad-arguments",
-      `zkServers is ${JSON.stringify(zkServers)}; allowed: host:port,...`,
-    );
   if (!/^(\/[^/\s]+)+$/.test(ledgersRoot))
     throw new LedgerFault("bad-arguments", `ledgersRoot is ${JSON.stringify(ledgersRoot)}; allowed: a path`);
   const timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
-  return { zkServers, ledgersRoot, timeoutMs, zkTimeoutMs: checkedTimeoutMs(options.zkTimeoutMs ?? 10_000) };
+  return {
+    zkServers,
+    ledgersRoot,
+    timeoutMs,
+    zkTimeoutMs: checkedTimeoutMs(options.zkTimeoutMs ?? 10_000, "zkTimeoutMs"),
+  };
 }

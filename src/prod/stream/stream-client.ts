@@ -97,7 +97,11 @@ export class StreamClient {
     const namespace = checkedText("namespace", options.namespace);
     this.timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
     const access = readAccess(options, "none");
-    this.cluster = new StreamCluster(namespace, checkedTimeoutMs(options.zkTimeoutMs ?? 10_000), access);
+    this.cluster = new StreamCluster(
+      namespace,
+      checkedTimeoutMs(options.zkTimeoutMs ?? 10_000, "zkTimeoutMs"),
+      access,
+    );
     const { clock, turns } = this.cluster;
     this.proxies = new ProxyClient(
       { clock, random: new HostRandom() },

@@ -9,9 +9,9 @@ import connectionManager from "node-zookeeper-client/lib/ConnectionManager.js";
 import exception from "node-zookeeper-client/lib/Exception.js";
 import { ByteWriter } from "../../../core/base/bytes.ts";
 import { openAcl } from "../../../core/metadata/acl.ts";
-import { operations } from "../../../core/metadata/codes.ts";
+import { createFlags, operations } from "../../../core/metadata/codes.ts";
 import { ustring } from "../../../core/metadata/jute.ts";
-import { type Acl, requestHeader } from "../../../core/metadata/records.ts";
+import { type Acl, createRequest, requestHeader } from "../../../core/metadata/records.ts";
 import type { ServerList } from "../../../core/metadata/server-list.ts";
 import type { WatchedConnection } from "../../../core/metadata/server-watchdog.ts";
 import { type ClusterAccess, plainAccess } from "../../client/cluster-access.ts";
@@ -88,6 +88,8 @@ export interface GuardedClient {
   refusal(): Refusal | undefined;
   /** ZooKeeper's `sync`, which the library lacks. */
   sync(done: (error: Error | null) => void): void;
+  /** The library lacks this too. It ignores a chroot. */
+  createContainer(path: string, done: (error: Error | null) => void): void;
   /**
    * Drops the connection, as a server failure would. The client connects to the next server and keeps its
    * session.
@@ -161,13 +163,24 @@ export function guardedClient(
   takeServersFrom(list, connection);
   const dialler = new ServerDialler(access, serversOf(servers).length, distrusted);
   const stopDialling = dialWith(dialler, connection, STATES, dialled);
+  const acl =
+    access.zkEnableSecurity && access.login !== undefined ? protectedAcl(access.login.user) : openAcl;
   return {
     client,
-    acl: libraryAcl(
-      access.zkEnableSecurity && access.login !== undefined ? protectedAcl(access.login.user) : openAcl,
-    ),
+    acl: libraryAcl(acl),
     refusal: () => dialler.refusal,
-    sync: (done) => connection.queue(syncRequest(), done),
+    sync: (done) =>
+      connection.queue(
+        ownRequest(operations.sync, (w) => ustring.put(w, "/")),
+        done,
+      ),
+    createContainer: (path, done) => {
+      const request = { path, data: new Uint8Array(0), acl, flags: createFlags.container };
+      connection.queue(
+        ownRequest(operations.createContainer, (w) => createRequest.put(w, request)),
+        done,
+      );
+    },
     reconnect: () => connection.socket?.destroy(),
     abandon: () => {
       stopDialling();
@@ -227,12 +240,12 @@ function dialWith(
 }
 
 /** The library disconnects on a response of a type that it does not know, so this one is presented as a delete. */
-function syncRequest(): object {
+function ownRequest(type: number, put: (w: ByteWriter) => void): object {
   const header = { xid: 0, type: operations.delete };
   const toBuffer = (): Buffer => {
     const w = new ByteWriter();
-    requestHeader.put(w, { xid: header.xid, type: operations.sync });
-    ustring.put(w, "/");
+    requestHeader.put(w, { xid: header.xid, type });
+    put(w);
     return framed(w.finish());
   };
   return { header, payload: null, toBuffer };

@@ -69,6 +69,8 @@ type Settle<T> = (error: unknown, value: T) => void;
  */
 export class ZookeeperMetadata implements Metadata {
   retryWindow: Metadata["retryWindow"];
+  /** As a server last granted it; before that, as requested. */
+  sessionTimeout: Micros;
   private readonly list: ServerList;
   private readonly watchdog: ServerWatchdog;
   private readonly options: ZookeeperMetadataOptions;
@@ -99,7 +101,8 @@ export class ZookeeperMetadata implements Metadata {
     this.turns = turns;
     this.watchdog = new ServerWatchdog(clock, new HostRandom());
     this.watches = new ZookeeperWatches(turns);
-    this.heardAt = clock.monotonic() - options.sessionTimeoutMs * millisecond;
+    this.sessionTimeout = options.sessionTimeoutMs * millisecond;
+    this.heardAt = clock.monotonic() - this.sessionTimeout;
     this.identity =
       options.identityPath === undefined ? undefined : new EnsembleIdentity(options.identityPath);
     const { access = plainAccess, followsMembers = this.identity !== undefined } = options;
@@ -109,14 +112,17 @@ export class ZookeeperMetadata implements Metadata {
     this.keepAlive();
   }
 
-  private get sessionTimeout(): Micros {
-    const client = this.current.client as Client & { getSessionTimeout(): number };
-    return client.getSessionTimeout() * millisecond;
-  }
-
   /** Why no server has admitted this client, if that is known. */
   get refusal(): Refusal | undefined {
     return this.current.refusal() ?? this.wrongEnsemble;
+  }
+
+  /** For the message of a timeout; undefined while a server is responding. */
+  get awaited(): string | undefined {
+    const isSilent = this.clock.monotonic() - this.heardAt > this.sessionTimeout / 2;
+    if (this.connected && this.refusal === undefined && !isSilent) return undefined;
+    const why = this.refusal === undefined ? "" : `: ${this.refusal.why}`;
+    return `a metadata server at ${this.options.servers}${why}`;
   }
 
   // ---- Session
@@ -145,6 +151,9 @@ export class ZookeeperMetadata implements Metadata {
     };
     on("connected", () => {
       hasSession = true;
+      this.setSessionTimeout(
+        (client as Client & { getSessionTimeout(): number }).getSessionTimeout() * millisecond,
+      );
       if (this.identity?.isVerified === false) this.verify(this.identity, guarded);
       else this.onConnected();
     });
@@ -156,6 +165,13 @@ export class ZookeeperMetadata implements Metadata {
     on("expired", () => this.expired(guarded));
     client.connect();
     return guarded;
+  }
+
+  private setSessionTimeout(granted: Micros): void {
+    if (granted === this.sessionTimeout || this.closed) return;
+    this.sessionTimeout = granted;
+    this.probe?.cancel();
+    this.keepAlive();
   }
 
   private watch({ socket, probe }: Dialled): void {
@@ -358,6 +374,14 @@ export class ZookeeperMetadata implements Metadata {
     this.call<string>(
       path,
       (client, settle) => client.create(path, bufferOf(data), this.current.acl, flags[kind], settle),
+      done,
+    );
+  }
+
+  createContainer(path: string, done: Done<void>): void {
+    this.call<void>(
+      path,
+      (_, settle) => this.current.createContainer(path, (error) => settle(error, undefined)),
       done,
     );
   }

@@ -1,0 +1,43 @@
+import { isPath } from "../io/znode-path.ts";
+import { LockFault } from "./fault.ts";
+
+/**
+ * The layout is that of Curator's `InterProcessMutex`. A lock is a znode, each contender has an ephemeral child whose
+ * name ends in `lock-` and a sequence number, and the lowest number holds the lock.
+ */
+const contenderName = /lock-\d{10}$/;
+const sequenceDigits = 10;
+/** Apache ZooKeeper's counter has 32 bits. The numbers after this one are not in order. */
+const sequenceMax = 2 ** 31 - 2;
+const pathLengthMax = 1_024;
+
+/** @throws LockFault bad-arguments. */
+export function lockPath(name: string): string {
+  const path = name.startsWith("/") ? name : `/locks/${name}`;
+  const parts = path.split("/");
+  const isReserved =
+    path === "/" || parts[1] === "zookeeper" || parts.some((part) => contenderName.test(part));
+  if (path.length <= pathLengthMax && isPath(path) && !isReserved) return path;
+  const allowed = `a name such as "billing", or a znode path outside /zookeeper, of up to ${pathLengthMax} characters. No part may end in "lock-" and ten digits`;
+  const shown = JSON.stringify(name.slice(0, 80));
+  throw new LockFault("bad-arguments", `the lock's name is ${shown}; allowed: ${allowed}`);
+}
+
+/** The name of a contender's znode, without its sequence number. */
+export const contenderPrefix = (id: string): string => `_c_${id}-lock-`;
+
+/**
+ * The contenders before `own`, in order. Other children, such as nested locks, are ignored.
+ * @throws LockFault unavailable if the sequence numbers are exhausted.
+ */
+export function contendersBefore(own: string, children: readonly string[]): string[] {
+  const sequenceOf = (name: string): number => Number(name.slice(-sequenceDigits));
+  if (!contenderName.test(own) || sequenceOf(own) > sequenceMax)
+    throw new LockFault(
+      "unavailable",
+      "the lock has no sequence numbers left; delete its znode once it is empty",
+    );
+  return children
+    .filter((name) => contenderName.test(name) && sequenceOf(name) < sequenceOf(own))
+    .sort((a, b) => sequenceOf(a) - sequenceOf(b));
+}
