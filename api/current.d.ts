@@ -22,6 +22,11 @@ export namespace quorumlog {
     LedgerFault,
     type LedgerFaultCode,
     type LedgerRange,
+    type Lock,
+    LockClient,
+    type LockClientOptions,
+    LockFault,
+    type LockFaultCode,
     LogClient,
     type LogClientOptions,
     type LogEntry,
@@ -1034,6 +1039,39 @@ interface Load {
   readonly refusals: number;
   readonly isOverloaded: boolean;
 }
+
+interface Lock {
+  readonly token: bigint;
+  readonly signal: NonNullable<CallOptions["signal"]>;
+  release(options?: CallOptions): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+declare class LockClient {
+  constructor(options?: LockClientOptions);
+  acquire(name: string, options?: CallOptions): Promise<Lock>;
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+interface LockClientOptions extends ClusterOptions {
+  readonly zkServers?: string | undefined;
+  readonly zkTimeoutMs?: number;
+  readonly timeoutMs?: number;
+}
+
+declare class LockFault extends QuorumlogError<LockFaultCode> {
+  readonly name = "LockFault";
+  constructor(code: LockFaultCode, message: string, cause?: unknown);
+}
+
+type LockFaultCode = "bad-arguments"
+ | "not-authorised"
+ | "unavailable"
+ | "timeout"
+ | "cancelled"
+ | "lock-lost"
+ | "released" | "closed";
 
 declare class LogClient {
   constructor(options?: LogClientOptions, host?: ClientHost_2);
