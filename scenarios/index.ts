@@ -9,6 +9,7 @@ import { brokerFailover } from "./broker-failover.ts";
 import { brokerOverload } from "./broker-overload.ts";
 import { brokerOverloadFaults } from "./broker-overload-faults.ts";
 import { brokerPartition } from "./broker-partition.ts";
+import { brokerProxy } from "./broker-proxy.ts";
 import { brokerRelocation } from "./broker-relocation.ts";
 import { brokerReplaceDisks } from "./broker-replace-disks.ts";
 import { brokerRestart } from "./broker-restart.ts";
@@ -122,6 +123,7 @@ export const scenarios: readonly Scenario[] = [
   brokerRestart,
   brokerDrain,
   jobQueue,
+  brokerProxy,
   brokerUpgrade,
   brokerBacklog,
   ledgerFailover,

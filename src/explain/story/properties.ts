@@ -375,6 +375,11 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A worker keeps to its concurrency, attempts, backoff and leases.",
   },
+  "push-lease": {
+    subject: "service",
+    sentence:
+      "A push consumer keeps its messages while it runs, and no longer, across restarts of its proxy.",
+  },
   "broker-registration": {
     subject: "service",
     sentence: "A broker keeps its registration at every name server up to date.",

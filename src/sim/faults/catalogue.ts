@@ -118,6 +118,7 @@ const occasionalFaults = {
   brokerBufferFull: "a broker's response finds the send buffer full",
   brokerReset: "a broker begins a read or completes an append, and the client's connection is reset",
   workerCrash: "a queue worker has run for a moment, and its process crashes",
+  proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart",
   workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s",
 } as const;
 

@@ -38,7 +38,7 @@ describe("a change of a topic's queues", () => {
     resize(4);
   });
 
-  it("is refused until every group has settled the messages of the removed queues", () => {
+  it("is refused until the messages of the removed queues are settled and have expired", () => {
     broker.send("t", "last queue", {}, { e: "3" });
     expect(resize(4, 2).code).to.equal(0);
     expect(resize(2)).to.include({ code: refused });
@@ -49,6 +49,9 @@ describe("a change of a topic's queues", () => {
     const topicConfigList = [{ topicName: "t", readQueueNums: 2, writeQueueNums: 2, perm: 6 }];
     expect(broker.ask(requests.createTopics, {}, toJson({ topicConfigList })).code).to.equal(refused);
     settle(other, "other");
+    expect(resize(2).remark).to.match(/every consumer group has finished .* starts later/);
+    expect(drain("late")).to.deep.equal(["last queue"]);
+    broker.expireAll();
     expect(resize(2).code).to.equal(0);
   });
 
@@ -180,6 +183,7 @@ describe("a change of a topic's queues", () => {
         }
       received.push(...drain());
       expect(received).to.have.members(sent);
+      expect(drain("late")).to.have.members(sent);
       for (const key of "abc")
         expect(received.filter(([first]) => first === key)).to.deep.equal(
           sent.filter(([first]) => first === key),

@@ -66,11 +66,19 @@ const howToForce = `To change it anyway, add the attribute ${forceAttribute} (mq
 function describeHazard({ name, readQueues }: Topic, { kind, queue, group }: ResizeHazard): string {
   const unsettled =
     group === undefined ? "that no consumer group has read" : `that the group ${group} has not finished`;
-  return kind === "strands"
-    ? `cannot remove queue ${queue} of topic ${name}: it has messages ${unsettled}, and they would become unreachable. ` +
-        `Reduce only the write queues to ${readQueues}, wait until the groups have no lag, and then reduce the read queues`
-    : `cannot change the number of queues of topic ${name}: queue ${queue} may have ordered messages ${unsettled}, and later ones could overtake them. ` +
-        "Stop the producers, wait until the groups have no lag, and repeat the change";
+  if (kind === "reorders")
+    return (
+      `cannot change the number of queues of topic ${name}: queue ${queue} may have ordered messages ${unsettled}, and later ones could overtake them. ` +
+      "Stop the producers, wait until the groups have no lag, and repeat the change"
+    );
+  const problem =
+    kind === "strands"
+      ? `it has messages ${unsettled}, and they would become unreachable`
+      : "every consumer group has finished its messages, but a group that starts later or is reset would skip them";
+  return (
+    `cannot remove queue ${queue} of topic ${name}: ${problem}. ` +
+    `Reduce only the write queues to ${readQueues}, and the read queues once those messages have expired`
+  );
 }
 
 /** @returns why a change that is not forced is unsafe now. */

@@ -7,9 +7,10 @@ import type { Queue } from "./queues.ts";
 
 /** A message that a change of a topic's queues would make unreachable, or let a later one overtake. */
 export interface ResizeHazard {
-  readonly kind: "strands" | "reorders";
+  /** `hides`: every group has finished the message, but one that starts later or is reset could not read it. */
+  readonly kind: "strands" | "reorders" | "hides";
   readonly queue: number;
-  /** A consumer group that has not finished with it. Undefined if no group reads the topic yet. */
+  /** A consumer group that has not finished with it. Undefined if there is none. */
   readonly group: string | undefined;
 }
 
@@ -49,5 +50,6 @@ export function resizeHazardOf(state: BrokerState, to: Topic): ResizeHazard | un
       const unsettled = consumerOffset < pullOffset ? consumerOffset : Math.max(pullOffset, queue.first);
       if (unsettled < limitOf(queue)) return hazard(queue, group);
     }
-  return undefined;
+  const retained = state.queuesOf(to.name).find(({ id, first, end }) => id >= to.readQueues && first < end);
+  return retained && { kind: "hides", queue: retained.id, group: undefined };
 }

@@ -1,4 +1,13 @@
 import { LogError } from "../../../core/base/errors.ts";
+import {
+  type Attempt,
+  type InvisibleMessage,
+  type ParkedMessage,
+  type Parking,
+  Renewals,
+  redeliveryMs,
+  renewalTimes,
+} from "../../../core/broker/client/renewals.ts";
 import type { ParkedLease } from "../../../core/broker/consume/parked-leases.ts";
 import { nameBytesMax } from "../../../core/broker/limits.ts";
 import { deadLetterTopicOf, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
@@ -8,6 +17,7 @@ import { isReceipt } from "../../../core/broker/protocol/request-rules.ts";
 import { fromJson } from "../../../core/broker/state/entries.ts";
 import { asFault } from "../../../core/io/faults.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
+import { completeWith, promisedTask } from "../../base/promised.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { loadDecoders } from "../compression.ts";
 import { type BrokerRoutes, routeNamed } from "./broker-routes.ts";
@@ -33,14 +43,6 @@ import {
   type Time,
   timeOf,
 } from "./message-format.ts";
-import {
-  type Attempt,
-  type InvisibleMessage,
-  type ParkedMessage,
-  Renewals,
-  redeliveryMs,
-  renewalPeriodMs,
-} from "./renewals.ts";
 
 export interface ReceiveRequest extends FromCaller {
   readonly group: Named;
@@ -110,7 +112,7 @@ export class GrpcMessages {
     const { client, language } = call;
     const { filterExpression, attemptId } = request;
     const isRenewed = request.autoRenew === true;
-    const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || renewalPeriodMs;
+    const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || renewalTimes.periodMs;
     const { type = byTag, expression = "*" } = filterExpression ?? {};
     if (type < 0 || type > bySql)
       return [{ status: refusal(codes.unsupported, "messages are filtered by tags or by SQL92") }];
@@ -199,14 +201,18 @@ export class GrpcMessages {
   }
 
   private invisibleMessage(delivery: SettleRequest, client: string): InvisibleMessage {
-    const hold: InvisibleMessage["hold"] = async (ms, parked) => {
+    const hold = async (ms: number, parked: Parking | undefined): Promise<boolean> => {
       const parking = parked && { parkedFor: asName(client), attemptId: asName(parked.attemptId) };
       const request = { ...delivery, invisibleDuration: timeOf(ms), parking };
       const { code, message } = await this.sendReceipt(requests.changeInvisibleTime, request);
       if (code === codes.ok || code === codes.staleReceipt) return code === codes.ok;
       throw new LogError("unavailable", message);
     };
-    return { client, receipt: receiptKey(delivery), hold };
+    return {
+      client,
+      receipt: receiptKey(delivery),
+      hold: (ms, parked, done) => completeWith(hold(ms, parked), done),
+    };
   }
 
   /** Continues to renew the messages that a push consumer received from one broker group through another proxy. */
@@ -225,14 +231,20 @@ export class GrpcMessages {
       });
     };
     const subscription = `${group.name} ${topic.name} ${broker}`;
-    return this.renewals.adopt({ client, subscription }, fetch, () => performance.now());
+    return promisedTask(
+      this.renewals.adopt(
+        { client, subscription },
+        (done) => completeWith(fetch(), done),
+        () => performance.now(),
+      ),
+    );
   }
 
   /** Reports the outcome of a delivery, and stops renewing it. */
   private async settle(code: number, request: SettleRequest): Promise<Status> {
     // A push consumer leaves renewals to the proxy, so it changes the invisible time only after a failure.
     const isRetry = code === requests.changeInvisibleTime && this.renewals.has(receiptKey(request));
-    await this.renewals.end(receiptKey(request));
+    await promisedTask(this.renewals.end(receiptKey(request)));
     return await this.sendReceipt(code, request, isRetry);
   }
 

@@ -1,10 +1,12 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { BrokerAcl } from "../../../core/broker/access/acl.ts";
+import { renewalTimes } from "../../../core/broker/client/renewals.ts";
 import { defaultMessaging } from "../../../core/broker/messaging-settings.ts";
 import { isGroupName, permissions } from "../../../core/broker/protocol/codes.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
 import type { Permission } from "../../../core/io/wire.ts";
+import { promisedTask } from "../../base/promised.ts";
 import { hostsOf } from "../../grpc/grpc-acceptor.ts";
 import { GrpcListener } from "../../grpc/grpc-listener.ts";
 import { serverOptions } from "../../grpc/grpc-options.ts";
@@ -35,7 +37,6 @@ import { GrpcSettings, type Settings } from "./grpc-settings.ts";
 import { codes, leaderTimeouts, type Named, ok, refusal } from "./grpc-status.ts";
 import { GrpcTransactions } from "./grpc-transactions.ts";
 import { messageTypes } from "./message-format.ts";
-import { renewalCheckMs } from "./renewals.ts";
 
 interface Endpoints {
   readonly scheme: number;
@@ -99,7 +100,10 @@ export class GrpcProxy {
     for (const host of hostsOf(this.server))
       host.prependListener("stream", (_, headers) => dropDistantDeadline(headers));
     const bound = await this.listener.listen(host, port);
-    this.renewalTimer = setInterval(() => this.messages.renewals.renewDue(performance.now()), renewalCheckMs);
+    this.renewalTimer = setInterval(
+      () => this.messages.renewals.renewDue(performance.now()),
+      renewalTimes.checkMs,
+    );
     return bound;
   }
 
@@ -204,7 +208,7 @@ export class GrpcProxy {
 
   /** Keeps the messages that push consumers are processing invisible after this proxy has stopped. */
   handOver(): Promise<void> {
-    return this.messages.renewals.park(() => performance.now());
+    return promisedTask(this.messages.renewals.park(() => performance.now()));
   }
 
   get isBusy(): boolean {

@@ -1,7 +1,5 @@
 import { runSteps, type Task, wait } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
-import { defaultCapacity } from "../../../core/broker/capacity.ts";
-import { defaultMessaging } from "../../../core/broker/messaging-settings.ts";
 import { fixedTopicFields, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { pause } from "../../../core/io/pause.ts";
 import { TopicCreation } from "../../../core/queue/create-topic.ts";
@@ -16,7 +14,7 @@ import { BrokerGroups } from "../broker/brokers.ts";
 import { groupName } from "../broker/describe.ts";
 import { JobHistory, type TrackedJob } from "./job-history.ts";
 import { type HandlerPlan, SupervisedWorker } from "./job-workers.ts";
-import { QueueProcess } from "./queue-process.ts";
+import { plainBrokers, QueueProcess } from "./queue-process.ts";
 
 const topic = "jobs";
 const groups = ["mailers", "auditors"] as const;
@@ -53,17 +51,7 @@ class JobQueues extends BrokerGroups {
   private finalStep: string | undefined = "the topic is created";
 
   constructor(world: ServiceWorld) {
-    super(world, {
-      speed: 1,
-      capacity: defaultCapacity,
-      messaging: defaultMessaging,
-      legacy: undefined,
-      createsGroups: true,
-      upgradeAt: 0,
-      carriesFrom: 0,
-      sharesProgressFrom: 0,
-      backlogBytes: 0,
-    });
+    super(world, plainBrokers);
     this.world = world;
     this.history = new JobHistory(world, topic, groups);
   }
@@ -161,8 +149,10 @@ class JobQueues extends BrokerGroups {
     while (!this.clients.isFinished) {
       yield* pause(context.clock, dice.below(700 * millisecond));
       if (!groups.every(isKnown) || this.world.isIdle()) continue;
-      const count = String(dice.between(1, 6));
-      const fields = { ...fixedTopicFields, topic, readQueueNums: count, writeQueueNums: count, perm: "6" };
+      const writeQueueNums = String(dice.between(1, 6));
+      // Without retention, a queue that has received a job can never be removed.
+      const readQueueNums = dice.pick([writeQueueNums, "6"]);
+      const fields = { ...fixedTopicFields, topic, readQueueNums, writeQueueNums, perm: "6" };
       const request = { code: requests.createTopic, fields };
       const response = yield* leaders.call(groupName, request, () => this.clients.isFinished);
       if (response?.code === responseCodes.success) this.world.world.count("queue-count-changed");

@@ -1,7 +1,9 @@
 import type { Micros } from "../../../core/base/units.ts";
 import { signedFields } from "../../../core/broker/access/signatures.ts";
+import { defaultCapacity } from "../../../core/broker/capacity.ts";
 import { RemotingLinks } from "../../../core/broker/client/remoting-links.ts";
 import { RouteCache } from "../../../core/broker/client/route-cache.ts";
+import { defaultMessaging } from "../../../core/broker/messaging-settings.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { OutboundEvents, OutboundWire } from "../../../core/io/wire.ts";
 import type { QueueContext } from "../../../core/queue/topic-leaders.ts";
@@ -10,6 +12,20 @@ import type { ClientHost } from "../../engine/scenario.ts";
 import type { ServiceWorld } from "../../engine/service.ts";
 import { adminAccount, keyedChecksum, secretOf } from "../broker/accounts.ts";
 import { namePort, servicePort } from "../broker/machines.ts";
+import type { FixedSetup } from "../broker/setup.ts";
+
+/** Brokers of the current version with their default settings. */
+export const plainBrokers: FixedSetup = {
+  speed: 1,
+  capacity: defaultCapacity,
+  messaging: defaultMessaging,
+  legacy: undefined,
+  createsGroups: true,
+  upgradeAt: 0,
+  carriesFrom: 0,
+  sharesProgressFrom: 0,
+  backlogBytes: 0,
+};
 
 const keys = { accessKey: adminAccount, secretKey: secretOf(adminAccount) };
 

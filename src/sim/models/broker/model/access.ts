@@ -86,6 +86,7 @@ export function allows(
     case requests.ackMessage:
     case requests.ackMessages:
     case requests.changeInvisibleTime:
+    case requests.listParkedLeases:
     case requests.queryConsumerOffset:
     case requests.updateConsumerOffset:
       return consumes(consumerGroup ?? "", [{ topic }]);

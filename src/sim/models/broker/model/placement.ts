@@ -30,7 +30,7 @@ export function isMisplaced(state: StateModel, message: Message, note: MessageNo
   return (note.due ?? note.half) === undefined && message.queue >= topic.readQueues;
 }
 
-/** Whether a change would leave an unsettled message in a removed queue, or let a later one overtake it. */
+/** Whether a change would leave a message in a removed queue, or let a later one overtake an unsettled one. */
 export function isUnsafe(state: StateModel, to: Topic): boolean {
   const from = state.topics.get(to.name);
   if (from === undefined) return false;
@@ -45,7 +45,7 @@ export function isUnsafe(state: StateModel, to: Topic): boolean {
   return state.readQueues(to.name).some((queue) => {
     const offsets = groups.size === 0 ? [queue.first] : [...groups].map((one) => firstUnsettled(one, queue));
     const unsettled = queue.all.slice(Math.min(...offsets));
-    if (queue.id >= to.readQueues) return unsettled.length > 0;
+    if (queue.id >= to.readQueues) return unsettled.length > 0 || queue.first < queue.all.length;
     if (!isRemapped(from, to) || isCopyTopic(to.name)) return false;
     return unsettled.some(({ order, format }) => isMarked || order !== 0 || format < 4);
   });

@@ -10,6 +10,8 @@ export interface Expected {
   readonly fields?: Fields;
   readonly json?: object;
   readonly messages?: readonly Message[];
+  /** The body is not compared, because a checker of the clients observes its effect. */
+  readonly hasAnyBody?: true;
 }
 
 export const success: Expected = { code: 0 };
@@ -29,12 +31,12 @@ const withSortedNames = (value: unknown): unknown =>
 /** Describes how a response differs from the expected one. */
 export function mismatch(
   response: Frame,
-  { code, fields = {}, json, messages }: Expected,
+  { code, fields = {}, json, messages, hasAnyBody }: Expected,
 ): string | undefined {
   const inHeader =
     difference("code", codeName(response.code), codeName(code)) ??
     difference("fields", response.fields, fields);
-  if (inHeader !== undefined) return inHeader;
+  if (inHeader !== undefined || hasAnyBody) return inHeader;
   if (json !== undefined)
     return difference("body", withSortedNames(looseJson(decodeText(response.body))), withSortedNames(json));
   if (messages !== undefined) return difference("messages", readMessages(response.body), messages);

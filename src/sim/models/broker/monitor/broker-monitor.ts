@@ -90,6 +90,9 @@ const followerRequests: readonly number[] = [
   requests.getConsumerRunningInfo,
 ];
 
+const deliveryKey = ({ group, topic, queue, offset, attempt }: Receipt): string =>
+  [group, topic, queue, offset, attempt].join(" ");
+
 /** Observes one broker process at its ports, and compares everything that it does with the model. */
 export class BrokerMonitor implements ServerModel {
   readonly checker = "broker-response";
@@ -112,6 +115,8 @@ export class BrokerMonitor implements ServerModel {
   private readonly retention: MessageRetentionModel;
   private readonly registrations: RegistrationModel;
   private readonly pops = new Map<string, PopModel>();
+  /** The receipts that a proxy has parked here. Their consumers check when the broker releases them. */
+  private readonly parked = new Set<string>();
   private readonly links = new Set<MonitoredLink>();
   private readonly diverted = new WeakSet<Frame>();
   private attached: { readonly service: BrokerService; readonly replica: ReplicaModel } | undefined;
@@ -382,6 +387,8 @@ export class BrokerMonitor implements ServerModel {
       case "take":
         return this.popsOf(first.take).proposed(commands);
       case "receipt":
+        if (first.receipt.until !== undefined && this.parked.delete(deliveryKey(first.receipt)))
+          return () => undefined;
         return this.popsFor(first.receipt).proposed(commands);
       case "adoption":
         return this.adoptions.proposed(first.adoption);
@@ -607,8 +614,11 @@ export class BrokerMonitor implements ServerModel {
           until: context.nowMs() + Number(fields["invisibleTime"]),
           ...(fields["retry"] === "true" && context.state().format >= 4 && { hasFailed: true as const }),
         };
+        if (fields["parkedFor"] !== undefined) this.parked.add(deliveryKey(receipt));
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
       }
+      case requests.listParkedLeases:
+        return { code: 0, hasAnyBody: true };
       case requests.createTopic:
         return this.expectTopics([fields]);
       case requests.createTopics: {

@@ -1,7 +1,9 @@
-import type { ParkedLease } from "../../../core/broker/consume/parked-leases.ts";
-import { asFault } from "../../../core/io/faults.ts";
-import type { TaskHealth } from "../../../core/io/task-health.ts";
-import { ok, runConcurrently } from "./grpc-status.ts";
+import { type Call, type Done, forEachInPool, type Task, wait } from "../../base/task.ts";
+import { asFault } from "../../io/faults.ts";
+import type { TaskHealth } from "../../io/task-health.ts";
+import type { ParkedLease } from "../consume/parked-leases.ts";
+
+export type Parking = Pick<ParkedLease, "attemptId">;
 
 /** A message that a push consumer is processing. */
 export interface InvisibleMessage {
@@ -10,12 +12,11 @@ export interface InvisibleMessage {
   /** Uniquely identifies this delivery. */
   readonly receipt: string;
   /**
-   * Asks the broker to extend the invisibility period. @returns false if the message was redelivered to
-   * another consumer.
+   * Asks the broker to extend the invisibility period. The result is false if the message was redelivered to
+   * another consumer, and a LogError if the request may succeed later.
    * @param parking is given if another proxy must continue the renewals.
-   * @throws LogError if it may succeed later.
    */
-  readonly hold: (ms: number, parking?: Pick<ParkedLease, "attemptId">) => Promise<boolean>;
+  readonly hold: (ms: number, parking: Parking | undefined, done: Done<boolean>) => void;
 }
 
 /** A message that another proxy has parked. */
@@ -33,7 +34,8 @@ interface Renewed extends InvisibleMessage {
   readonly since: number;
   readonly attemptId: string;
   until: number;
-  inFlight: Promise<void> | undefined;
+  /** The tasks that wait for the renewal in flight. Undefined without one. */
+  inFlight: Done<void>[] | undefined;
 }
 
 /** One receive call of a push consumer. */
@@ -47,21 +49,30 @@ export interface Attempt {
   readonly isAdopted?: boolean;
 }
 
-/** Push consumers specify no invisibility period, so their messages are renewed repeatedly for this long. */
-export const renewalPeriodMs = 60_000;
-/** Leaves time for an election, and for several attempts. */
-const renewBeforeMs = 30_000;
-export const renewalCheckMs = 5_000;
-/** A consumer that takes this long over a message is considered stuck, and the message is redelivered. */
-const processingMsMax = 3 * 3_600_000;
+export interface RenewalTimes {
+  /** Push consumers specify no invisibility period, so their messages are renewed repeatedly for this long. */
+  readonly periodMs: number;
+  /** The interval at which the owner calls `renewDue`. */
+  readonly checkMs: number;
+  /** A consumer that takes this long over a message is considered stuck, and the message is redelivered. */
+  readonly processingMsMax: number;
+  /** How long a disconnected client has to reconnect. */
+  readonly reconnectMsMax: number;
+}
+
+export const renewalTimes: RenewalTimes = {
+  periodMs: 60_000,
+  checkMs: 5_000,
+  processingMsMax: 3 * 3_600_000,
+  reconnectMsMax: 15_000,
+};
 /** Per client. */
 const subscriptionsMax = 4_096;
-/** How long a disconnected client has to reconnect. */
-const reconnectMsMax = 15_000;
+const concurrentParksMax = 256;
 /** The delay before the messages of a terminated client are redelivered. */
 export const redeliveryMs = 1_000;
 
-/** Keeps messages invisible while their push consumers are connected and still processing them. */
+/** Keeps messages invisible while their push consumers are connected and still processing them. Times are in milliseconds. */
 export class Renewals {
   private readonly held = new Map<string, Renewed>();
   private readonly clients = new Map<string, Client>();
@@ -72,9 +83,11 @@ export class Renewals {
   /** By client and attempt id. */
   private readonly attempts = new Map<string, Attempt>();
   private readonly tasks: TaskHealth | undefined;
+  private readonly times: RenewalTimes;
 
-  constructor(tasks?: TaskHealth) {
+  constructor(tasks?: TaskHealth, times: RenewalTimes = renewalTimes) {
     this.tasks = tasks;
+    this.times = times;
   }
 
   private failed(error: unknown): void {
@@ -108,24 +121,30 @@ export class Renewals {
       ...message,
       attemptId: attempt?.id ?? "",
       since: now,
-      until: now + renewalPeriodMs,
+      until: now + this.times.periodMs,
       inFlight: undefined,
     };
     this.held.set(message.receipt, renewed);
-    if (this.isParking) void this.renewNow(renewed, now);
+    if (this.isParking) this.renew(renewed, now);
   }
 
   /** Hands the messages over to the brokers, because this proxy is stopping. Later ones follow as they are added. */
-  async park(now: () => number): Promise<void> {
+  *park(now: () => number): Task<void> {
     this.isParking = true;
-    await runConcurrently([...this.held.values()], async (message) => {
-      await message.inFlight;
-      // The first attempt may have met an election.
-      for (let attempt = 0; attempt < 2; attempt++)
-        if (this.held.has(message.receipt) && message.until < message.since + processingMsMax)
-          await this.renewNow(message, now());
-      return ok;
-    });
+    yield* forEachInPool([...this.held.values()], concurrentParksMax, (message) =>
+      this.parkOne(message, now),
+    );
+  }
+
+  private *parkOne(message: Renewed, now: () => number): Task<void> {
+    yield* renewalOf(message);
+    // The first attempt may have met an election.
+    for (let attempt = 0; attempt < 2; attempt++) {
+      if (!this.held.has(message.receipt) || message.until >= message.since + this.times.processingMsMax)
+        return;
+      this.renew(message, now());
+      yield* renewalOf(message);
+    }
   }
 
   has(receipt: string): boolean {
@@ -142,18 +161,18 @@ export class Renewals {
    * Continues the renewals that another proxy has parked, once for each connection and subscription of a client. That
    * proxy has parked them before it closed the client's telemetry stream.
    */
-  async adopt(
+  *adopt(
     { client, subscription }: { readonly client: string; readonly subscription: string },
-    fetch: () => Promise<readonly ParkedMessage[]>,
+    fetch: Call<readonly ParkedMessage[]>,
     now: () => number,
-  ): Promise<void> {
+  ): Task<void> {
     const adopted = this.clients.get(client)?.adopted;
     if (adopted === undefined || adopted.has(subscription) || adopted.size >= subscriptionsMax) return;
     const settled = new Set<string>();
     adopted.add(subscription);
     this.adoptions.add(settled);
     try {
-      for (const message of await fetch())
+      for (const message of yield* wait(fetch))
         if (!settled.has(message.receipt) && !this.held.has(message.receipt)) this.resume(message, now());
     } catch (error) {
       adopted.delete(subscription);
@@ -178,19 +197,19 @@ export class Renewals {
     if (attempt.isAdopted !== true) return this.release(message);
     if (id !== "") this.attempts.set(key, attempt);
     attempt.receipts.push(receipt);
-    const since = now + remainingMs - processingMsMax;
+    const since = now + remainingMs - this.times.processingMsMax;
     const renewed = { ...message, since, until: now, inFlight: undefined };
     this.held.set(receipt, renewed);
-    void this.renewNow(renewed, now);
+    this.renew(renewed, now);
   }
 
   /** Stops renewing, because the consumer is settling the message. */
-  async end(receipt: string): Promise<void> {
+  *end(receipt: string): Task<void> {
     const message = this.held.get(receipt);
     this.held.delete(receipt);
     for (const settled of this.adoptions) settled.add(receipt);
     // A renewal that reached the broker later would override the consumer's request.
-    await message?.inFlight;
+    if (message !== undefined) yield* renewalOf(message);
   }
 
   connected(client: string): void {
@@ -214,41 +233,44 @@ export class Renewals {
   release(message: InvisibleMessage): void {
     this.held.delete(message.receipt);
     // If this fails, the message is redelivered when its invisibility period expires.
-    message.hold(redeliveryMs).catch((error: unknown) => this.failed(error));
+    message.hold(redeliveryMs, undefined, (error) => error && this.failed(error));
   }
 
   /** Renews the messages that are about to expire. */
   renewDue(now: number): void {
+    const { periodMs, processingMsMax, reconnectMsMax } = this.times;
     for (const [client, { open, disconnectedAt }] of this.clients)
       if (open <= 0 && now - disconnectedAt > reconnectMsMax) this.terminated(client);
     for (const message of this.held.values()) {
       if (!this.clients.has(message.client) || now - message.since > processingMsMax) this.release(message);
-      else if (message.until - now <= renewBeforeMs && message.inFlight === undefined)
-        void this.renewNow(message, now);
+      // Half a period leaves time for an election, and for several attempts.
+      else if (message.until - now <= periodMs / 2 && message.inFlight === undefined)
+        this.renew(message, now);
     }
     // No receive call lasts as long as a renewal period.
     for (const [key, { startedAt, receipts }] of this.attempts)
-      if (now - startedAt > renewalPeriodMs && !receipts.some((receipt) => this.held.has(receipt)))
+      if (now - startedAt > periodMs && !receipts.some((receipt) => this.held.has(receipt)))
         this.attempts.delete(key);
   }
 
-  private renewNow(message: Renewed, now: number): Promise<void> {
-    message.inFlight = this.renew(message, now);
-    return message.inFlight;
-  }
-
-  private async renew(message: Renewed, now: number): Promise<void> {
-    const { isParking } = this;
-    const until = isParking ? message.since + processingMsMax : now + renewalPeriodMs;
+  private renew(message: Renewed, now: number): void {
+    const { isParking, times } = this;
+    const until = isParking ? message.since + times.processingMsMax : now + times.periodMs;
     const parking = isParking ? { attemptId: message.attemptId } : undefined;
-    try {
-      if (await message.hold(Math.max(0, Math.round(until - now)), parking)) message.until = until;
-      else this.held.delete(message.receipt);
-    } catch (error) {
-      // The next check retries. If that is too late, the broker redelivers the message.
-      this.failed(error);
-    } finally {
+    const waiters: Done<void>[] = [];
+    message.inFlight = waiters;
+    message.hold(Math.max(0, Math.round(until - now)), parking, (error, isHeld) => {
       message.inFlight = undefined;
-    }
+      // The next check retries. If that is too late, the broker redelivers the message.
+      if (error !== undefined) this.failed(error);
+      else if (isHeld) message.until = until;
+      else this.held.delete(message.receipt);
+      for (const wake of waiters) wake(undefined, undefined);
+    });
   }
+}
+
+/** Waits for the renewal in flight, if there is one. */
+function* renewalOf({ inFlight }: Renewed): Task<void> {
+  if (inFlight !== undefined) yield* wait<void>((done) => void inFlight.push(done));
 }

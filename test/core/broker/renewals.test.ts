@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
-import { Renewals } from "#prod/broker/proxy/renewals";
+import { Renewals } from "#core/broker/client/renewals";
+import { promisedTask } from "#prod/base/promised";
 
 const second = 1_000;
 const minute = 60 * second;
@@ -9,17 +10,15 @@ describe("messages that push consumers are processing", () => {
   /** A message, and the duration of each renewal requested from the broker. */
   const message = (client: string, answer = true) => {
     const asked: number[] = [];
-    const hold = async (ms: number): Promise<boolean> => {
+    const hold = (ms: number, _parking, done): void => {
       asked.push(ms);
-      return answer;
+      queueMicrotask(() => done(undefined, answer));
     };
     return { asked, held: { client, receipt: `${client} g 0:0:1`, hold } };
   };
   const pass = async (renewals: Renewals, from: number, to: number): Promise<void> => {
     for (let now = from; now <= to; now += 5 * second) {
       renewals.renewDue(now);
-      await Promise.resolve();
-      await Promise.resolve();
       await Promise.resolve();
     }
   };
@@ -47,7 +46,7 @@ describe("messages that push consumers are processing", () => {
       renewals.connected(held.client);
       renewals.add(held, 0);
     }
-    await renewals.end(done.held.receipt);
+    await promisedTask(renewals.end(done.held.receipt));
     await pass(renewals, 0, 5 * minute);
     expect([done.asked, lost.asked]).to.deep.equal([[], [minute]]);
   });
@@ -72,7 +71,8 @@ describe("messages that push consumers are processing", () => {
   it("are renewed again after a renewal has failed", async () => {
     const renewals = new Renewals();
     let calls = 0;
-    const hold = async () => calls++ > 0 || Promise.reject(new LogError("unavailable", "no leader"));
+    const hold = (_ms, _parking, done) =>
+      queueMicrotask(() => done(calls++ > 0 ? undefined : new LogError("unavailable", "no leader"), true));
     renewals.connected("a");
     renewals.add({ ...message("a").held, hold }, 0);
     await pass(renewals, 0, 55 * second);
@@ -84,7 +84,7 @@ describe("messages that push consumers are processing", () => {
     const [early, late] = ["a", "b"].map((client) => message(client));
     for (const client of ["a", "b"]) renewals.connected(client);
     renewals.add(early.held, 0);
-    await renewals.park(() => 20 * second);
+    await promisedTask(renewals.park(() => 20 * second));
     renewals.add(late.held, 21 * second);
     expect(renewals.isBusy).to.equal(true);
     await pass(renewals, 21 * second, 5 * minute);
@@ -99,10 +99,16 @@ describe("messages that push consumers are processing", () => {
     });
     renewals.connected("a");
     renewals.begin("a", "lost", 0);
-    const fetch = async () => [kept, failed, lost].map(({ parked }) => parked);
+    const fetch = (done) =>
+      queueMicrotask(() =>
+        done(
+          undefined,
+          [kept, failed, lost].map(({ parked }) => parked),
+        ),
+      );
     await Promise.all([
-      renewals.adopt({ client: "a", subscription: "s" }, fetch, () => 0),
-      renewals.end("failed"),
+      promisedTask(renewals.adopt({ client: "a", subscription: "s" }, fetch, () => 0)),
+      promisedTask(renewals.end("failed")),
     ]);
     await pass(renewals, 0, 5 * minute);
     expect([kept.asked, failed.asked, lost.asked]).to.deep.equal([[minute, minute, second], [], [second]]);
