@@ -2681,6 +2681,7 @@ declare const occasionalFaults: {
   readonly brokerBufferFull: "a broker's response finds the send buffer full";
   readonly brokerReset: "a broker begins a read or completes an append, and the client's connection is reset";
   readonly workerCrash: "a queue worker has run for a moment, and its process crashes";
+  readonly proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart";
   readonly workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s";
 };
 
