@@ -4,16 +4,24 @@ import type { Logger } from "pino";
 export namespace quorumlog {
   export {
     type AppendEntryOptions,
+    type AppendEventsOptions,
     type AppendRecordOptions,
     type AppendResult,
     type Appended,
+    type AppendedEvents,
     type CallOptions,
     type ClusterOptions,
     type ClusterTls,
+    type Commit,
     type CreateLedgerOptions,
     type CreateTopicOptions,
     type Dlsn,
+    EventClient,
+    type EventClientOptions,
+    EventFault,
+    type EventFaultCode,
     type FaultCode,
+    type GetOptions,
     type Job,
     type JobOptions,
     LedgerClient,
@@ -35,11 +43,13 @@ export namespace quorumlog {
     type NewJob,
     type NodeStatus,
     type OpenLedgerOptions,
+    type QueryOptions,
     QueueClient,
     type QueueClientOptions,
     QueueFault,
     type QueueFaultCode,
     QuorumlogError,
+    type ReadEventsOptions,
     type ReadHandle,
     type ReadHandle as ReadLedger,
     type ReadOptions,
@@ -55,6 +65,7 @@ export namespace quorumlog {
     type StreamFaultCode,
     type StreamPosition,
     type StreamRecord,
+    type TailEventsOptions,
     type TailOptions,
     type TlsOptions,
     type WorkOptions,
@@ -77,6 +88,7 @@ export namespace quorumlog_server {
     type CommandCodec,
     type CommandOf,
     type ConfigSources,
+    EventStore,
     type FaultCode,
     type Identity,
     LogError,
@@ -251,6 +263,11 @@ interface AppendEvent extends At {
   readonly entries: readonly Entry[];
 }
 
+interface AppendEventsOptions extends CallOptions {
+  readonly expectedVersion: number | "any";
+  readonly id?: string | undefined;
+}
+
 interface AppendOperation extends Call {
   readonly kind: "append";
   readonly keys: readonly number[];
@@ -274,7 +291,16 @@ interface Appended {
   readonly outcome?: Uint8Array;
 }
 
+interface AppendedEvents {
+  readonly version: number;
+  readonly index: number;
+}
+
 interface Application {
+  readonly programName?: string;
+  answerQuery?(input: unknown): unknown;
+  isRefusalOutcome?(outcome: Uint8Array): boolean;
+  readonly needsWholeLog?: boolean;
   readonly appliedIndex?: number;
   apply(command: Command): Uint8Array;
   whyNotAppendable?(body: Uint8Array): string | undefined;
@@ -429,6 +455,14 @@ interface CommandCodec<Command, Outcome> {
 type CommandOf<P> = P extends {
   encode(command: infer Command): Uint8Array;
 } ? Command : Uint8Array;
+
+interface Commit<Event = unknown> {
+  readonly stream: string;
+  readonly version: number;
+  readonly index: number;
+  readonly term: number;
+  readonly events: Event[];
+}
 
 interface CommitEvent extends At {
   readonly kind: "commit";
@@ -643,6 +677,47 @@ type Environment = {
 
 type Environment_2 = Readonly<Record<string, string | number | undefined>>;
 
+declare class EventClient<Event = unknown> {
+  constructor(options?: EventClientOptions);
+  append(stream: string, events: readonly Event[], options: AppendEventsOptions): Promise<AppendedEvents>;
+  read(stream: string, options?: ReadEventsOptions): AsyncGenerator<Commit<Event>, void, undefined>;
+  tail(options?: TailEventsOptions): AsyncGenerator<Commit<Event>, void, undefined>;
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+type EventClientOptions = Omit<LogClientOptions, "sessions">;
+
+declare class EventFault extends QuorumlogError<EventFaultCode> {
+  readonly name = "EventFault";
+  readonly actualVersion?: number;
+  readonly id?: string;
+  constructor(code: EventFaultCode, message: string, details?: {
+    readonly actualVersion?: number;
+    readonly id?: string;
+    readonly cause?: unknown;
+  });
+}
+
+type EventFaultCode =
+"conflict"
+ | "limit-reached" | "bad-arguments"
+ | "outcome-unknown"
+ | "events-lost";
+
+declare class EventStore implements Application {
+  readonly programName: string;
+  readonly needsWholeLog: boolean;
+  readonly turnBytesMax: number;
+  readonly keptOutcomesMax: number;
+  apply({ index, body }: Command): Uint8Array;
+  isRefusalOutcome(outcome: Uint8Array): boolean;
+  answerQuery(input: unknown): unknown;
+  snapshot(): Iterator<Uint8Array>;
+  restore(chunks: Iterable<Uint8Array>): void;
+  restorer(): Restorer;
+}
+
 type EventValue = string | number | boolean;
 
 interface Events {
@@ -816,6 +891,10 @@ interface GetOperation extends Call {
   key: number | undefined;
 }
 
+interface GetOptions extends ReadOptions {
+  readonly outcomes?: boolean;
+}
+
 interface GroupConfig {
   readonly group: GroupId;
   readonly peers: readonly PeerAddress[];
@@ -826,6 +905,7 @@ interface GroupConfig {
   readonly join?: boolean;
   readonly keeping?: Retention;
   readonly application?: Application;
+  readonly comparesPrograms?: boolean;
   readonly whyClientsCannotWrite?: string;
   readonly isForwardedEntry?: (body: Uint8Array) => boolean;
 }
@@ -1078,7 +1158,8 @@ declare class LogClient {
   append(data: Uint8Array | string, options?: CallOptions): Promise<Appended>;
   appendBatch(batch: readonly (Uint8Array | string)[], options?: CallOptions): Promise<AppendResult>;
   appendAll(entries: EntrySource<Uint8Array | string>, given?: CallOptions): AsyncGenerator<Appended, void, undefined>;
-  get(index: number, options?: ReadOptions): Promise<LogEntry>;
+  get(index: number, given?: GetOptions): Promise<LogEntry>;
+  query<Answer = unknown>(input: unknown, given?: QueryOptions): Promise<Answer>;
   readIndex(options?: CallOptions, node?: string): Promise<number>;
   status(node?: string, options?: CallOptions): Promise<NodeStatus>;
   trim(before: number, options?: CallOptions): Promise<number>;
@@ -1109,6 +1190,7 @@ interface LogEntry {
   readonly index: number;
   readonly term: number;
   readonly data: Uint8Array;
+  readonly refused?: boolean;
 }
 
 declare class LogError extends QuorumlogError<FaultCode> {
@@ -1425,6 +1507,7 @@ declare abstract class Program<TCommand, Outcome = void> implements Application 
   protected map<V>(name: string): StateMap<V>;
   encode(command: TCommand): Uint8Array;
   whyNotAppendable(body: Uint8Array): string | undefined;
+  isRefusalOutcome(outcome: Uint8Array): boolean;
   decode(outcome: Uint8Array): Outcome;
   apply({ index, term, body }: Command): Uint8Array;
   snapshot(): Iterator<Uint8Array>;
@@ -1463,6 +1546,10 @@ interface ProgramReference {
 
 interface Queries {
   query<Result = Record<string, unknown>[]>(host: string, statement: string, parameters?: readonly unknown[]): Promise<Result>;
+}
+
+interface QueryOptions extends CallOptions {
+  readonly program?: string;
 }
 
 declare class QueueClient {
@@ -1580,6 +1667,10 @@ interface ReadEvent extends At {
   readonly request?: number;
   readonly term: number;
   readonly index: number;
+}
+
+interface ReadEventsOptions extends CallOptions {
+  readonly afterVersion?: number | undefined;
 }
 
 declare class ReadHandle {
@@ -2267,6 +2358,8 @@ interface TailEnd {
   readonly next: number;
 }
 
+type TailEventsOptions = Omit<TailOptions, "outcomes">;
+
 interface TailOperation extends Call {
   readonly kind: "tail";
   readonly tail: number;
@@ -2284,6 +2377,7 @@ interface TailOptions {
     readonly term: number;
   } | undefined;
   readonly follow?: boolean;
+  readonly outcomes?: boolean;
   readonly timeoutMs?: number;
   readonly signal?: Signal;
 }

@@ -3,6 +3,9 @@ export type { FaultCode, Retry } from "../core/base/errors.ts";
 export { LogError, QuorumlogError } from "../core/base/errors.ts";
 export type { AppendResult } from "../core/client/client.ts";
 export type { MemberStatus, NodeStatus } from "../core/commitlog/protocol.ts";
+export type { Commit } from "../core/events/event-calls.ts";
+export type { EventFaultCode } from "../core/events/fault.ts";
+export { EventFault } from "../core/events/fault.ts";
 export type { LedgerFaultCode } from "../core/ledger/fault.ts";
 export { LedgerFault } from "../core/ledger/fault.ts";
 export type { LockFaultCode } from "../core/lock/fault.ts";
@@ -17,14 +20,24 @@ export { version } from "./base/version.ts";
 export type {
   Appended,
   CallOptions,
+  GetOptions,
   LogClientOptions,
   LogEntry,
+  QueryOptions,
   ReadOptions,
   TailOptions,
   TlsOptions,
 } from "./client/client-options.ts";
 export type { ClusterOptions, ClusterTls } from "./client/cluster-options.ts";
 export { LogClient } from "./client/log-client.ts";
+export { EventClient } from "./events/event-client.ts";
+export type {
+  AppendEventsOptions,
+  AppendedEvents,
+  EventClientOptions,
+  ReadEventsOptions,
+  TailEventsOptions,
+} from "./events/event-options.ts";
 export { LedgerClient } from "./ledger/ledger-client.ts";
 export type {
   AppendEntryOptions,

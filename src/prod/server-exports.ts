@@ -4,6 +4,7 @@ export { LogError } from "../core/base/errors.ts";
 export type { Application, Command, Restorer } from "../core/commitlog/application.ts";
 export { noOutcome } from "../core/commitlog/application.ts";
 export { SnapshotMap } from "../core/commitlog/snapshot-map.ts";
+export { EventStore } from "../core/events/event-store.ts";
 export type { CommandCodec, CommandOf, OutcomeOf } from "../core/program/codec.ts";
 export { jsonOutcome, Refusal } from "../core/program/json-outcome.ts";
 export type { LogPosition, LogPosition as Place } from "../core/program/program.ts";

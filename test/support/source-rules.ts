@@ -22,6 +22,7 @@ const prodLayers = [
   "metrics",
   "report",
   "client",
+  "events",
   "config",
   "copy",
   "grpc",
@@ -117,6 +118,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/client/",
   ],
   "src/core/program/": ["src/core/program/", "src/core/base/", "src/core/commitlog/"],
+  "src/core/events/": ["src/core/events/", "src/core/base/", "src/core/commitlog/", "src/core/program/"],
   "src/core/ledger/": ["src/core/ledger/", "src/core/base/", "src/core/io/"],
   "src/core/stream/": [
     "src/core/stream/",

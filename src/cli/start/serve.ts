@@ -8,6 +8,7 @@ import { defaultBasePort, nodeFlagsOf, withNodeOptions } from "./start-options.t
 interface Values {
   readonly config?: string;
   readonly selfId?: string;
+  readonly program?: string;
   readonly readonly?: boolean;
   readonly namespace?: string;
   readonly nameServer?: string;
@@ -51,12 +52,13 @@ export function serveProgram(finish: Finish = () => undefined): Command {
   const port = wholeNumber(1, 65_535);
 
   withNodeOptions(
-    define("log", "A node of a replicated log.", "optional", async (name, { config, selfId }, command) => {
+    define("log", "A node of a replicated log.", "optional", async (name, values, command) => {
+      const { config, selfId } = values;
       if ((config ?? selfId ?? process.env["QUORUMLOG_SELF_ID"]) === undefined)
         command.error("error: specify --config FILE, or --self-id and the node's other settings");
       const request = { single: true, config, basePort: defaultBasePort, flags: nodeFlagsOf(command) };
-      return await (await import("./start.ts")).runStart(name, request);
-    }),
+      return await (await import("./start.ts")).runStart(name, { ...request, program: values.program });
+    }).option("--program <file>", 'run a program on the log: "events", or a module that exports its class'),
   );
   define(
     "metadata",

@@ -20,7 +20,8 @@ import { crcOf, crcStart, crcUpdate, crcUpdateU32 } from "./crc32c.ts";
  * | 44 | 4 | body length |
  * | 48 | n | body, then the trailer |
  *
- * A data entry's body is the client's payload. A no-op has no body. A session entry's body is the leader's
+ * A data entry's body is the client's payload. A no-op has no body, or names the log's program.
+ * A session entry's body is the leader's
  * session limit, in 4 bytes (`commitlog/session-entry.ts`).
  *
  * Source: DLedger's entry layout. DLedger leaves the CRC fields 0; we fill them in.

@@ -8,6 +8,7 @@ import type {
   LogEntry,
   MemberStatus,
   NodeStatus,
+  ProgramQuery,
 } from "../commitlog/protocol.ts";
 import type { Address, CloseReason } from "../io/network.ts";
 import type { Result } from "./append-frame.ts";
@@ -20,7 +21,13 @@ export type Target = "leader" | "follower" | "any" | { readonly node: NodeId };
 
 /** The request of a call other than an append. */
 export type CallRequest =
-  | { readonly kind: "get"; readonly index: number; readonly linearizable: boolean }
+  | {
+      readonly kind: "get";
+      readonly index: number;
+      readonly linearizable: boolean;
+      readonly outcomes?: boolean;
+    }
+  | ({ readonly kind: "query" } & ProgramQuery)
   | { readonly kind: "read-index" }
   | { readonly kind: "status" }
   | { readonly kind: "transfer"; readonly to: NodeId }
@@ -33,6 +40,7 @@ export type CallRequest =
 /** The response to such a call. */
 export type CallResponse =
   | { readonly kind: "get"; readonly entry: LogEntry }
+  | { readonly kind: "query"; readonly answer: Uint8Array }
   | { readonly kind: "read-index"; readonly index: number }
   | { readonly kind: "status"; readonly status: NodeStatus }
   | { readonly kind: "transfer" }
@@ -49,6 +57,8 @@ export interface TailPlan {
   readonly resumes: boolean;
   /** With `resumes`: the term of that entry, if the caller knows it. A restored log has another entry at a lost index. */
   readonly afterTerm?: number | undefined;
+  /** Each entry reports whether the program refused it. */
+  readonly outcomes?: boolean;
   readonly target: Target;
   readonly entriesMax: number;
   readonly bytesMax: number;

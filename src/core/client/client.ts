@@ -5,7 +5,13 @@ import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import { unknownOutcome } from "../commitlog/outcomes.ts";
-import type { ChangeMembers, LogEntry, MemberStatus, NodeStatus } from "../commitlog/protocol.ts";
+import type {
+  ChangeMembers,
+  LogEntry,
+  MemberStatus,
+  NodeStatus,
+  ProgramQuery,
+} from "../commitlog/protocol.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Random } from "../io/random.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
@@ -44,6 +50,8 @@ export interface ReadOptions extends CallOptions {
   readonly target?: Target;
   /** Default true. If false, the node responds from its own state, which may be stale. */
   readonly linearizable?: boolean;
+  /** For `get`: the entry reports whether the program refused it. */
+  readonly outcomes?: boolean;
 }
 
 /** The positions of a committed batch of entries, and their outcomes. */
@@ -144,9 +152,21 @@ export class Client {
 
   /** Reads the entry at an index. May fail with `internal-entry` or `index-out-of-range`. */
   get(index: number, options: ReadOptions, done: Done<LogEntry>): CancelHandle {
-    const request = { kind: "get", index, linearizable: options.linearizable ?? true } as const;
+    const request = {
+      kind: "get",
+      index,
+      linearizable: options.linearizable ?? true,
+      ...(options.outcomes && { outcomes: true }),
+    } as const;
     return this.send(request, options.target ?? "any", options, done, (response) =>
       response.kind === "get" ? response.entry : undefined,
+    );
+  }
+
+  /** Queries the log's program, linearizably. `done` receives the answer, encoded like an outcome. */
+  query(query: ProgramQuery, options: ReadOptions, done: Done<Uint8Array>): CancelHandle {
+    return this.send({ kind: "query", ...query }, options.target ?? "any", options, done, (response) =>
+      response.kind === "query" ? response.answer : undefined,
     );
   }
 

@@ -66,6 +66,7 @@ const logResponseTypes: ReadonlySet<ClientResponse["type"]> = new Set([
   "entry",
   "entries",
   "read-index-confirmed",
+  "query-answered",
 ]);
 
 /** How many response times are kept. A request that more responses have overtaken is not merely queued. */
@@ -126,6 +127,8 @@ export class NodeLink {
   retryAt: Micros = 0;
   /** The node's limits, known after the handshake. */
   limits: ServerLimits | undefined = undefined;
+  /** The protocol version, known after the handshake. */
+  version = 0;
   /** Why the last connection failed, for the message of a call that times out. */
   lastError: LogError | undefined = undefined;
   /** The group's nodes, as this node last listed them. */
@@ -193,7 +196,7 @@ export class NodeLink {
   request(request: Unnumbered<ClientRequest>, waiter: Waiter, turn: Turn, extra: Micros = 0): void {
     const id = this.sendRequest(request, turn);
     if (this.outstanding.size === 0) this.busySince = turn.now;
-    const large = request.type === "tail" || request.type === "get";
+    const large = request.type === "tail" || request.type === "get" || request.type === "query";
     const isWrite = request.type === "append" || request.type === "open-session";
     this.sent += 1;
     const sentAt = turn.now;
@@ -254,7 +257,13 @@ export class NodeLink {
   }
 
   onHandshake(
-    { node, limits, cluster, leader }: Pick<ServerHello, "node" | "limits" | "cluster" | "leader">,
+    {
+      node,
+      version,
+      limits,
+      cluster,
+      leader,
+    }: Pick<ServerHello, "node" | "version" | "limits" | "cluster" | "leader">,
     now: Micros,
   ): void {
     if (this.peer.node === "") this.peer = { node, address: this.peer.address };
@@ -263,6 +272,7 @@ export class NodeLink {
     this.steadySince = now;
     this.handshakeTimeouts = 0;
     this.limits = limits;
+    this.version = version;
     this.cluster = cluster;
     if (leader !== "") this.pinCluster();
     this.lastError = undefined;

@@ -7,6 +7,7 @@ import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { CallRequest, CallResponse, Target, Turn } from "./client-event.ts";
 import type { NodeLink, Unnumbered, Waiter } from "./link.ts";
+import { OldNodes } from "./old-nodes.ts";
 import type { Router } from "./router.ts";
 
 /** When calls are retried, and at which node. */
@@ -27,9 +28,11 @@ interface PendingCall {
   readonly pace: RetryState;
   /** Whether a request is in flight, and whether an earlier one ended without a definite refusal. */
   readonly attempts: { isOpen: boolean; isUncertain: boolean };
+  /** Set if earlier releases cannot serve the call. */
+  readonly oldNodes: OldNodes | undefined;
 }
 
-type NewCall = Omit<PendingCall, "pace" | "attempts">;
+type NewCall = Omit<PendingCall, "pace" | "attempts" | "oldNodes">;
 
 /** Calls that change something, by what to report when their outcome is unknown. `LogClient` does so for transfers. */
 const changes: { readonly [kind in CallRequest["kind"]]?: string } = {
@@ -84,7 +87,8 @@ export class Reader {
 
   pendingCall(request: NewCall): void {
     const attempts = { isOpen: false, isUncertain: false };
-    const pendingCall = { ...request, pace: this.paceOf(request), attempts };
+    const oldNodes = needsProgram(request.request) ? new OldNodes() : undefined;
+    const pendingCall = { ...request, pace: this.paceOf(request), attempts, oldNodes };
     this.calls.set(pendingCall.call, pendingCall);
     this.queued.add(pendingCall);
     this.earliest = Math.min(this.earliest, pendingCall.deadline);
@@ -107,7 +111,9 @@ export class Reader {
     for (const pendingCall of this.queued) {
       if (!maySend(pendingCall, turn.now)) continue;
       const link = this.router.readLink(pendingCall.target, this.failedAt, turn);
+      const tooOld = link && pendingCall.oldNodes?.faultAt(link, this.router.links);
       if (link === undefined) this.failFast(pendingCall, turn);
+      else if (tooOld !== undefined) this.faulted(pendingCall, [pendingCall], tooOld, link, turn);
       else {
         pendingCall.pace.probing = pendingCall.pace.attempt > 0;
         pendingCall.attempts.isOpen = true;
@@ -317,7 +323,11 @@ function maySend({ pace }: PendingCall, now: Micros): boolean {
 
 /** Whether a call reads the log. Whatever makes one such call fail usually affects the others too. */
 function isRead({ kind }: CallRequest): boolean {
-  return kind === "get" || kind === "read-index";
+  return kind === "get" || kind === "read-index" || kind === "query";
+}
+
+function needsProgram(request: CallRequest): boolean {
+  return request.kind === "query" || (request.kind === "get" && request.outcomes === true);
 }
 
 function keyOf(target: Target): string {
@@ -352,7 +362,14 @@ function isFinal(request: CallRequest, { code }: Fault): boolean {
 function wireRequestOf(request: CallRequest): Unnumbered<ClientRequest> {
   switch (request.kind) {
     case "get":
-      return { type: "get", index: request.index, linearizable: request.linearizable };
+      return {
+        type: "get",
+        index: request.index,
+        linearizable: request.linearizable,
+        ...(request.outcomes && { outcomes: true }),
+      };
+    case "query":
+      return { type: "query", program: request.program, input: request.input };
     case "read-index":
       return { type: "read-index" };
     case "status":
@@ -380,6 +397,8 @@ function callResponseOf(request: CallRequest, response: ClientResponse): CallRes
     case "entry":
       if (request.kind !== "get" || response.entry.index !== request.index) return undefined;
       return { kind: "get", entry: response.entry };
+    case "query-answered":
+      return request.kind === "query" ? { kind: "query", answer: response.answer } : undefined;
     case "read-index-confirmed":
       return request.kind === "read-index" ? { kind: "read-index", index: response.index } : undefined;
     case "status-report":

@@ -5,6 +5,7 @@ import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { TailPlan, Turn } from "./client-event.ts";
 import type { NodeLink, Waiter } from "./link.ts";
+import { OldNodes } from "./old-nodes.ts";
 import type { Router } from "./router.ts";
 
 /**
@@ -17,6 +18,8 @@ interface TailState extends Waiter {
   readonly call: number;
   readonly plan: TailPlan;
   readonly backoff: Backoff;
+  /** Set if earlier releases cannot serve the tail. */
+  readonly oldNodes: OldNodes | undefined;
   /** The first index not yet delivered. After any failure, the tail resumes here. */
   next: number;
   /** Where the latest failure occurred. It is never cleared, so that the tail does not return to that node. */
@@ -76,6 +79,7 @@ export class Tailer {
       call,
       plan,
       backoff: new Backoff(delays, this.random),
+      oldNodes: plan.outcomes === true ? new OldNodes() : undefined,
       next: plan.from,
       failedAt: undefined,
       notBefore: 0,
@@ -113,6 +117,11 @@ export class Tailer {
       const stays = target === "any" && tail.link?.state === "ready";
       const link = stays ? tail.link : this.router.readLink(target, tail.failedAt, turn);
       if (link === undefined) continue;
+      const tooOld = tail.oldNodes?.faultAt(link, this.router.links);
+      if (tooOld !== undefined) {
+        this.onResponse(tail, tooOld, link, turn);
+        continue;
+      }
       tail.inFlight = true;
       const request = {
         type: "tail",
@@ -123,6 +132,7 @@ export class Tailer {
         // Committed entries need no confirmation, and an empty result is never shown to the caller. A stale
         // node rejects the request.
         linearizable: checksPosition(tail),
+        ...(tail.plan.outcomes && { outcomes: true }),
       } as const;
       link.request(request, tail, turn, wait);
     }

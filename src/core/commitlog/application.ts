@@ -14,6 +14,22 @@ export interface Command {
  */
 export interface Application {
   /**
+   * Identifies the program in all its versions: up to 64 letters, digits, ".", "_" and "-". The log records it for
+   * good, and a node with any other program then refuses to apply that log.
+   */
+  readonly programName?: string;
+  /**
+   * Answers `LogClient.query`, if the program also has a `programName`. It must not change the state.
+   * @param input any JSON value, from any client that may read.
+   * @returns a JSON value of at most 1 MiB.
+   * @throws Refusal for the client. Any other exception fails only the query.
+   */
+  answerQuery?(input: unknown): unknown;
+  /** Whether an outcome of `apply` means that the command was refused, for readers that ask for `outcomes`. */
+  isRefusalOutcome?(outcome: Uint8Array): boolean;
+  /** For a program whose data is the entries themselves: no retention or trim may delete any. */
+  readonly needsWholeLog?: boolean;
+  /**
    * For a program that persists its own state: the index of the last command whose effect is on disk. It
    * receives only later commands. Omit this if the state is in memory.
    */

@@ -8,6 +8,8 @@ import { changeOf } from "./group-entry.ts";
 import { HostedProgram } from "./hosted-program.ts";
 import type { SessionLimits } from "./limits.ts";
 import { type GroupState, SnapshotReader, writeSnapshot } from "./log-snapshot.ts";
+import { checkRecorded, checkSnapshotWriter, nameIn, nameOf, type ProgramName } from "./program-name.ts";
+import type { Refusals } from "./refusals.ts";
 import { sessionsMaxOf } from "./session-entry.ts";
 import { SessionKey } from "./session-key.ts";
 import { SessionTable } from "./session-table.ts";
@@ -37,6 +39,7 @@ export class CommitLog implements StateMachine {
   private readonly limits: SessionLimits;
   private readonly events: CommitLogEvents | undefined;
   private readonly program: HostedProgram | undefined;
+  private readonly ownName: ProgramName;
   private table: SessionTable;
   private end: LogEnd = emptyLogEnd;
   private lastConfiguration: Uint8Array | undefined = undefined;
@@ -49,6 +52,7 @@ export class CommitLog implements StateMachine {
     this.limits = limits;
     this.events = events;
     this.program = application && new HostedProgram(application, limits.outcomes);
+    this.ownName = nameOf(application);
     this.table = new SessionTable(limits);
   }
 
@@ -81,6 +85,20 @@ export class CommitLog implements StateMachine {
     return this.latestMembers;
   }
 
+  /** The name of the program that the log has recorded. */
+  get programName(): string | undefined {
+    return this.program?.recordedName;
+  }
+
+  get hasProgramFailed(): boolean {
+    return this.program?.hasFailed === true;
+  }
+
+  /** Undefined without a program. */
+  get refusals(): Pick<Refusals, "has" | "knownFrom"> | undefined {
+    return this.program?.refusals;
+  }
+
   /** The applied sessions. Clone the table before modifying it. */
   get sessions(): SessionTable {
     return this.table;
@@ -102,6 +120,8 @@ export class CommitLog implements StateMachine {
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       assert(entry.index === this.end.index + 1, "entries are applied in log order, each once");
+      // Before the entry counts as applied, so that a node with another program confirms no later read.
+      if (entry.kind === "no-op") this.recordName(nameIn(entry));
       this.end = endOf(entry);
       if (entry.kind === "configuration") this.change(entry);
       else if (entry.kind === "session") this.opened(entry);
@@ -112,6 +132,12 @@ export class CommitLog implements StateMachine {
     }
   }
 
+  private recordName(name: string | undefined): void {
+    if (name === undefined) return;
+    checkRecorded(name, this.ownName);
+    if (this.program !== undefined) this.program.recordedName = name;
+  }
+
   private change(entry: Entry): void {
     const change = changeOf(entry);
     if (change === undefined) this.lastConfiguration = bodyOf(entry).slice();
@@ -120,6 +146,7 @@ export class CommitLog implements StateMachine {
     else if (change.kind === "members") this.latestMembers = { index: entry.index, members: change.members };
     // Two leaders may each have moved the start, so never move it back.
     else if (change.before.index > this.groupStart.index) this.groupStart = change.before;
+    if (change?.kind === "start") this.program?.refusals.forgetBefore(this.groupStart.index + 1);
   }
 
   private opened(entry: Entry): void {
@@ -169,12 +196,17 @@ export class CommitLog implements StateMachine {
   /** Starts a restore in steps. Entries may be applied between them. */
   restorer(): LogRestorer {
     const program = this.program?.restorer();
-    const reader = new SnapshotReader((chunk) => program?.add(chunk));
+    let hasState = false;
+    const reader = new SnapshotReader((chunk) => {
+      hasState = true;
+      program?.add(chunk);
+    });
     return {
       add: (chunk) => reader.add(chunk),
       checkComplete: () => void reader.finish(),
       install: () => {
         const { state, sessions, outcomes } = reader.finish();
+        checkSnapshotWriter(hasState || outcomes.length > 0, this.ownName);
         const table = SessionTable.from(this.limits, sessions);
         program?.install(outcomes, state.end.index);
         this.install(state, table);

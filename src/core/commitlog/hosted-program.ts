@@ -4,6 +4,9 @@ import { type Application, snapshotChunkBytesMax } from "./application.ts";
 import { defaultOutcomeLimits, type OutcomeLimits } from "./limits.ts";
 import type { ProgramSnapshot } from "./log-snapshot.ts";
 import { Outcomes } from "./outcomes.ts";
+import { checkRecorded, nameOf } from "./program-name.ts";
+import { readNotes, withNotes } from "./program-notes.ts";
+import { Refusals } from "./refusals.ts";
 
 export interface ProgramRestorer {
   /** Takes the next of the program's own chunks. */
@@ -12,8 +15,11 @@ export interface ProgramRestorer {
   install(outcomes: readonly Uint8Array[], index: number): void;
 }
 
-/** Runs the program on a log, and keeps the outcomes of its latest commands. */
+/** Runs the program on a log, and keeps the outcomes of its latest commands, and which commands it refused. */
 export class HostedProgram {
+  refusals: Refusals = new Refusals();
+  /** The name that the log has recorded, which is also the program's. */
+  recordedName: string | undefined;
   private readonly application: Application;
   private readonly limits: OutcomeLimits | undefined;
   private outcomes: Outcomes;
@@ -27,6 +33,10 @@ export class HostedProgram {
     this.outcomes = new Outcomes(this.limits);
   }
 
+  get hasFailed(): boolean {
+    return this.fault !== undefined;
+  }
+
   /**
    * @throws LogError `program-failed`, and then for every later command, because the state may be partially
    * updated.
@@ -34,11 +44,15 @@ export class HostedProgram {
   apply(entry: Entry): void {
     if (this.fault !== undefined) throw this.fault;
     const { index, term } = entry;
-    if (index <= this.persistedIndex) return this.outcomes.forget(index);
+    if (index <= this.persistedIndex) {
+      this.refusals.forgetBefore(index + 1);
+      return this.outcomes.forget(index);
+    }
     let outcome: Uint8Array;
     try {
       outcome = this.application.apply({ index, term, body: bodyOf(entry) });
       if (!(outcome instanceof Uint8Array)) throw new TypeError("apply gave no bytes as the outcome");
+      if (this.application.isRefusalOutcome?.(outcome) === true) this.refusals.add(index);
     } catch (cause) {
       throw this.failed(`at entry ${index}`, cause);
     }
@@ -78,7 +92,10 @@ export class HostedProgram {
 
   /** The state as of this call. A generator does nothing until its first step, so that step is taken now. */
   snapshot(): ProgramSnapshot<Iterator<Uint8Array>> {
-    const outcomes = this.outcomes.snapshot();
+    const outcomes = withNotes(this.outcomes.snapshot(), {
+      name: this.recordedName,
+      refusals: this.refusals,
+    });
     let chunks: Iterator<Uint8Array> | undefined;
     const step = (): IteratorResult<Uint8Array> => {
       try {
@@ -134,6 +151,8 @@ export class HostedProgram {
 
   private restore(outcomes: readonly Uint8Array[], index: number, install: () => void): void {
     const kept = Outcomes.from(this.limits, outcomes);
+    const { name, refusals } = readNotes(outcomes, index);
+    if (name !== undefined) checkRecorded(name, nameOf(this.application));
     try {
       if (this.persistedIndex < index) install();
     } catch (cause) {
@@ -141,5 +160,7 @@ export class HostedProgram {
       throw cause instanceof LogError ? cause : this.failed("as it read its snapshot", cause);
     }
     this.outcomes = kept;
+    this.refusals = refusals;
+    this.recordedName = name;
   }
 }

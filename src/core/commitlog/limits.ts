@@ -35,6 +35,10 @@ export const defaultOutcomeLimits: OutcomeLimits = {
 /** The maximum size of an outcome. A larger one is neither kept nor returned. */
 export const outcomeBytesMax: number = 64 * 1_024;
 
+/** The maximum sizes of a query and of its answer. */
+export const queryBytesMax: number = 64 * 1_024;
+export const answerBytesMax: number = 1_024 * 1_024;
+
 /** Commands per append to a program, chosen so that all their outcomes fit into one response. */
 export const commandsMax = 64;
 

@@ -17,8 +17,10 @@ export const clientVersionMin = 1;
  * - 3: adds `index-below-start`; older clients get `index-out-of-range`.
  * - 4: the response to an append includes the program's outcomes.
  * - 5: the response to a hello lists the group's nodes.
+ * - 6: adds queries, and reads that report refusals.
  */
-export const clientVersionMax = 5;
+export const clientVersionMax = 6;
+export const clientVersionWithQueries = 6;
 /** The highest version requested by a client that does not discover nodes. */
 export const clientVersionWithoutDiscovery = 4;
 
@@ -29,6 +31,7 @@ export type ClientRequest =
   | Get
   | Tail
   | ReadIndex
+  | Query
   | Status
   | TransferLeadership
   | SetReadOnly
@@ -45,6 +48,7 @@ export type ClientResponse =
   | EntryFound
   | Entries
   | ReadIndexConfirmed
+  | QueryAnswered
   | StatusReport
   | Transferred
   | ReadOnlySet
@@ -90,6 +94,8 @@ export interface Get {
   readonly index: number;
   /** If false, the node responds from its own committed state, which may be stale. */
   readonly linearizable: boolean;
+  /** Report whether the program refused the entry. Since version 6. */
+  readonly outcomes?: boolean;
 }
 
 export interface Tail {
@@ -107,10 +113,25 @@ export interface Tail {
    * another node.
    */
   readonly linearizable: boolean;
+  /** As in `Get`. */
+  readonly outcomes?: boolean;
 }
 
 export interface ReadIndex {
   readonly type: "read-index";
+  readonly requestId: number;
+}
+
+export interface ProgramQuery {
+  /** The name of the program that must answer, and that the log must have recorded; empty for any. */
+  readonly program: string;
+  /** JSON. */
+  readonly input: Uint8Array;
+}
+
+/** A linearizable read of the program's state. Since version 6. */
+export interface Query extends ProgramQuery {
+  readonly type: "query";
   readonly requestId: number;
 }
 
@@ -228,6 +249,8 @@ export interface LogEntry {
   readonly term: number;
   /** Decoded ones are views into the frame: copy a small one before keeping it. */
   readonly body: Uint8Array;
+  /** Present if the request asked for outcomes. */
+  readonly refused?: boolean;
 }
 
 export interface EntryFound {
@@ -250,6 +273,13 @@ export interface ReadIndexConfirmed {
   readonly type: "read-index-confirmed";
   readonly requestId: number;
   readonly index: number;
+}
+
+export interface QueryAnswered {
+  readonly type: "query-answered";
+  readonly requestId: number;
+  /** Encoded like the outcome of a `Program`. */
+  readonly answer: Uint8Array;
 }
 
 /** One node's view of its group, as `LogClient.status` returns it. */

@@ -1,7 +1,9 @@
 import { unreachable } from "../base/assert.ts";
 import { type ByteReader, type ByteWriter, putU32 } from "../base/bytes.ts";
 import type { MembersChange } from "../raft/members.ts";
-import type { Append, ClientHello, ClientRequest } from "./protocol.ts";
+import { queryBytesMax } from "./limits.ts";
+import { programNameBytesMax } from "./program-name.ts";
+import type { Append, ClientHello, ClientRequest, Get } from "./protocol.ts";
 import {
   addressBytesMax,
   groupOf,
@@ -36,6 +38,7 @@ export const requestTypes: { readonly [type in ClientRequest["type"]]: number } 
   members: 12,
   "change-members": 13,
   "accept-loss": 14,
+  query: 15,
 };
 const requestOf: readonly (ClientRequest["type"] | undefined)[] = inverse(requestTypes);
 
@@ -50,14 +53,13 @@ export function encodeRequest(w: ByteWriter, m: ClientRequest): void {
     case "append":
       return encodeAppend(w, m);
     case "get":
-      w.u64(m.index).u8(m.linearizable ? 1 : 0);
+      w.u64(m.index).u8(readFlags(m));
+      return;
+    case "query":
+      w.ascii(m.program).bytes(m.input);
       return;
     case "tail":
-      w.u64(m.from)
-        .u32(m.entriesMax)
-        .u32(m.bytesMax)
-        .u64(m.waitMicros)
-        .u8(m.linearizable ? 1 : 0);
+      w.u64(m.from).u32(m.entriesMax).u32(m.bytesMax).u64(m.waitMicros).u8(readFlags(m));
       return;
     case "transfer":
       w.ascii(m.to);
@@ -118,7 +120,9 @@ function requestFields(r: ByteReader, type: ClientRequest["type"], requestId: nu
     case "append":
       return decodeAppend(r, requestId);
     case "get":
-      return { type, requestId, index: r.u64(), linearizable: r.flag() };
+      return { type, requestId, index: r.u64(), ...decodeReadFlags(r) };
+    case "query":
+      return { type, requestId, program: r.ascii(programNameBytesMax), input: r.bytes(queryBytesMax) };
     case "tail":
       return {
         type,
@@ -127,7 +131,7 @@ function requestFields(r: ByteReader, type: ClientRequest["type"], requestId: nu
         entriesMax: r.u32(),
         bytesMax: r.u32(),
         waitMicros: r.u64(),
-        linearizable: r.flag(),
+        ...decodeReadFlags(r),
       };
     case "transfer":
       return { type, requestId, to: node(r) };
@@ -148,6 +152,17 @@ function requestFields(r: ByteReader, type: ClientRequest["type"], requestId: nu
     default:
       return unreachable(type);
   }
+}
+
+type ReadFlags = Pick<Get, "linearizable" | "outcomes">;
+
+function readFlags({ linearizable, outcomes }: ReadFlags): number {
+  return (linearizable ? 1 : 0) | (outcomes ? 2 : 0);
+}
+
+function decodeReadFlags(r: ByteReader): ReadFlags {
+  const flags = oneOf([0, 1, 2, 3], r.u8());
+  return { linearizable: (flags & 1) !== 0, ...(flags >= 2 && { outcomes: true }) };
 }
 
 function decodeChange(r: ByteReader): MembersChange {

@@ -41,7 +41,10 @@ const standings: readonly Standing[] = ["member", "wiped", "damaged", "failed"];
 const intakes: readonly Intake[] = ["open", "read-only", "full"];
 const retries: readonly Retry[] = ["now", "later", "never", "unknown"];
 
-const responseTypes: { readonly [type in ClientResponse["type"]]: number } = {
+/** Entries that report refusals have frame types of their own. */
+type FrameType = ClientResponse["type"] | "entry-with-refusal" | "entries-with-refusals";
+
+const responseTypes: { readonly [type in FrameType]: number } = {
   "server-hello": 129,
   "session-opened": 130,
   appended: 131,
@@ -54,13 +57,16 @@ const responseTypes: { readonly [type in ClientResponse["type"]]: number } = {
   "read-only-set": 138,
   trimmed: 139,
   "members-report": 140,
+  "query-answered": 141,
+  "entry-with-refusal": 142,
+  "entries-with-refusals": 143,
   fault: 255,
 };
-const responseOf: readonly (ClientResponse["type"] | undefined)[] = inverse(responseTypes);
+const responseOf: readonly (FrameType | undefined)[] = inverse(responseTypes);
 
 /** Encodes one complete frame in the given protocol version. */
 export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number = clientVersionMax): void {
-  header(w, responseTypes[m.type], m.requestId);
+  header(w, responseTypes[frameTypeOf(m)], m.requestId);
   switch (m.type) {
     case "server-hello":
       encodeServerHello(w, m);
@@ -71,11 +77,13 @@ export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number
     case "appended":
       return encodeAppended(w, m, version);
     case "entry":
-      w.u64(m.entry.index).u64(m.entry.term).bytes(m.entry.body);
-      return;
+      return encodeEntry(w, m.entry);
     case "entries":
       w.u64(m.next).index(m.commitIndex).u32(m.entries.length);
-      for (const entry of m.entries) w.u64(entry.index).u64(entry.term).bytes(entry.body);
+      for (const entry of m.entries) encodeEntry(w, entry);
+      return;
+    case "query-answered":
+      w.bytes(m.answer);
       return;
     case "read-index-confirmed":
       w.index(m.index);
@@ -106,6 +114,16 @@ function encodeAppended(w: ByteWriter, { runs, outcomes }: Appended, version: nu
   if (outcomes === undefined || version < 4) return;
   w.u32(outcomes.length);
   for (const outcome of outcomes) w.u8(outcome === undefined ? 0 : 1).bytes(outcome ?? emptyBytes);
+}
+
+function frameTypeOf(m: ClientResponse): FrameType {
+  if (m.type === "entry" && m.entry.refused !== undefined) return "entry-with-refusal";
+  return m.type === "entries" && m.entries[0]?.refused !== undefined ? "entries-with-refusals" : m.type;
+}
+
+function encodeEntry(w: ByteWriter, { index, term, body, refused }: LogEntry): void {
+  w.u64(index).u64(term).bytes(body);
+  if (refused !== undefined) w.u8(refused ? 1 : 0);
 }
 
 function encodeFault(w: ByteWriter, m: Fault, version: number): void {
@@ -155,7 +173,7 @@ export function decodeResponse(frame: Uint8Array): ClientResponse {
   return message;
 }
 
-function responseFields(r: ByteReader, type: ClientResponse["type"], requestId: number): ClientResponse {
+function responseFields(r: ByteReader, type: FrameType, requestId: number): ClientResponse {
   switch (type) {
     case "server-hello":
       return decodeServerHello(r, requestId);
@@ -165,8 +183,14 @@ function responseFields(r: ByteReader, type: ClientResponse["type"], requestId: 
       return decodeAppended(r, requestId);
     case "entry":
       return { type, requestId, entry: logEntry(r) };
+    case "entry-with-refusal":
+      return { type: "entry", requestId, entry: entryWithRefusal(r) };
+    case "query-answered":
+      return { type, requestId, answer: view(r) };
     case "entries":
-      return decodeEntries(r, requestId);
+      return decodeEntries(r, requestId, logEntry);
+    case "entries-with-refusals":
+      return decodeEntries(r, requestId, entryWithRefusal);
     case "read-index-confirmed":
       return { type, requestId, index: r.index() };
     case "trimmed":
@@ -245,12 +269,12 @@ function decodeAppended(r: ByteReader, requestId: number): Appended {
   return { type: "appended", requestId, runs, outcomes };
 }
 
-function decodeEntries(r: ByteReader, requestId: number): Entries {
+function decodeEntries(r: ByteReader, requestId: number, read: (r: ByteReader) => LogEntry): Entries {
   const next = r.u64();
   const commitIndex = r.index();
   const count = readCount(r, 20);
   const entries = new Array<LogEntry>(count);
-  for (let i = 0; i < count; i++) entries[i] = logEntry(r);
+  for (let i = 0; i < count; i++) entries[i] = read(r);
   return { type: "entries", requestId, next, commitIndex, entries };
 }
 
@@ -291,4 +315,8 @@ function decodeFault(r: ByteReader, requestId: number): Fault {
 
 function logEntry(r: ByteReader): LogEntry {
   return { index: r.u64(), term: r.u64(), body: view(r) };
+}
+
+function entryWithRefusal(r: ByteReader): LogEntry {
+  return { ...logEntry(r), refused: r.flag() };
 }

@@ -34,8 +34,8 @@ import type { NodeConfig } from "./config.ts";
 import type { Group } from "./group.ts";
 import type { NodePorts } from "./ports.ts";
 import type { Appended } from "./proposals.ts";
-import { loadsWithin, type ReadBudget, ReadThrottle } from "./read-throttle.ts";
-import type { TailRequest } from "./reads.ts";
+import { loadsWithin, queryCost, type ReadBudget, ReadThrottle } from "./read-throttle.ts";
+import type { ReadEntry, TailRequest, TailResponse } from "./reads.ts";
 
 /** Creates a callback that responds with the result of `make`, or with the fault. */
 type Reply = <T>(make: (value: T) => ClientResponse) => Done<T>;
@@ -281,17 +281,27 @@ export class ClientConnection implements ConnectionEvents {
         return this.append(group, request, reply);
       case "open-session":
         return group.openSession(reply((session) => ({ type: "session-opened", requestId, session })));
-      case "get":
+      case "get": {
+        const done = reply<ReadEntry>((entry) => ({ type: "entry", requestId, entry }));
         return group.get(
           request.index,
           request.linearizable,
-          reply((entry) => ({ type: "entry", requestId, entry })),
+          request.outcomes ? group.withRefusals(done) : done,
           this.throttle,
         );
-      case "tail":
+      }
+      case "tail": {
+        const done = reply<TailResponse>((answer) => ({ type: "entries", requestId, ...answer }));
         return group.tail(
           boundedTail(request, group.commitLogLimits),
-          reply((answer) => ({ type: "entries", requestId, ...answer })),
+          request.outcomes ? group.withRefusals(done) : done,
+          this.throttle,
+        );
+      }
+      case "query":
+        return group.query(
+          request,
+          reply((answer) => ({ type: "query-answered", requestId, answer })),
           this.throttle,
         );
       case "read-index":
@@ -364,6 +374,7 @@ export class ClientConnection implements ConnectionEvents {
     encodeResponse(this.writer, response, this.version);
     const frame = this.writer.finish();
     if (response.type === "entry" || response.type === "entries") this.readBudget.spend(frame.length);
+    if (response.type === "query-answered") this.readBudget.spend(queryCost(response.answer));
     if (this.unsent.length === 0 && this.connection.send(frame)) return;
     this.unsent.push(frame);
     this.unsentBytes += frame.length;

@@ -10,6 +10,7 @@ import {
   defaultCommitLogLimits,
   sessionsCeiling,
 } from "../commitlog/limits.ts";
+import { isProgramName, programNameRule } from "../commitlog/program-name.ts";
 import { type Address, frameBytesMax } from "../io/network.ts";
 import { defaultRaftLimits, type RaftLimits } from "../raft/config.ts";
 import { defaultStoreLimits, type StoreLimits } from "../storage/options.ts";
@@ -39,6 +40,8 @@ export interface GroupConfig {
   readonly keeping?: Retention;
   /** The replicated program of this group, with a new instance for each node. A plain log has none. */
   readonly application?: Application;
+  /** Set for a program that users choose, and so may not be the same on every member. */
+  readonly comparesPrograms?: boolean;
   /** Set when only the nodes' own processes may write the log: why the frame protocol refuses appends, sessions and trims. */
   readonly whyClientsCannotWrite?: string;
   /**
@@ -168,6 +171,8 @@ function checkGroup(self: NodeId, group: GroupConfig): void {
     throw configError(`group ${group.group} has two voters with the same address`);
   }
   if (group.keeping !== undefined) checkRetention(group.keeping);
+  const name = group.application?.programName;
+  if (name !== undefined && !isProgramName(name)) throw configError(`programName must be ${programNameRule}`);
   if (!ids.includes(self))
     throw configError(`node ${self} is not a voter of group ${group.group} (${ids.join(", ")})`);
 }

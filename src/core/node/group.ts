@@ -9,7 +9,8 @@ import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
 import { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
-import type { MemberStatus } from "../commitlog/protocol.ts";
+import { describeProgram, nameOf } from "../commitlog/program-name.ts";
+import type { MemberStatus, ProgramQuery } from "../commitlog/protocol.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { DiskFault } from "../io/disk.ts";
 import type { MembersChange } from "../raft/members.ts";
@@ -191,7 +192,7 @@ export class Group implements LinkGroup {
     else derived.close(fail);
   }
 
-  private begin({ opened, runner, identities, ages, compactor }: Replica): void {
+  private begin({ opened, runner, identities, ages, compactor, programCheck }: Replica): void {
     const { recovered } = opened;
     const { readFrom, restored, start } = recovered;
     this.health.begin(recovered, opened.raft.view.members !== undefined);
@@ -220,6 +221,7 @@ export class Group implements LinkGroup {
     identities.advance();
     ages.start();
     compactor.start();
+    if (this.groupConfig.comparesPrograms === true) programCheck.start();
   }
 
   /** Files were removed from the node's directory externally, possibly before the log was open. */
@@ -340,6 +342,21 @@ export class Group implements LinkGroup {
     if (this.serving(done)) this.live.reads.get(index, linearizable, done, gate);
   }
 
+  query(query: ProgramQuery, done: Done<Uint8Array>, gate: ReadGate): void {
+    if (this.serving(done)) this.live.programReads.query(query, done, gate);
+  }
+
+  /** Wraps the callback of a `get` or a `tail`, so that each entry reports whether the program refused it. */
+  withRefusals<T extends ReadEntry | TailResponse>(done: Done<T>): Done<T> {
+    return (error, value) => {
+      if (error !== undefined) return done(error, value);
+      const isTail = "entries" in value;
+      const entries = this.live.programReads.withRefusals(isTail ? value.entries : [value]);
+      if (entries instanceof LogError) done(entries, value);
+      else done(undefined, { ...value, ...(isTail ? { entries } : entries[0]) });
+    };
+  }
+
   /**
    * The bodies of applied data entries, in the order of `indexes`: as many as fit in `bytesMax`, and at least
    * one. An entry that is deleted, internal, not applied or unreadable is undefined. Ascending indexes are
@@ -383,7 +400,7 @@ export class Group implements LinkGroup {
 
   trim(before: number, done: Done<number>): void {
     const start = (): void => {
-      if (this.serving(done)) this.live.compactor.trimBefore(before, done);
+      if (this.serving(done) && this.mayDelete(done)) this.live.compactor.trimBefore(before, done);
     };
     if (this.leader !== this.self) return start();
     // A trim that moves nothing commits nothing, so a deposed leader would report an outdated start.
@@ -395,9 +412,17 @@ export class Group implements LinkGroup {
   }
 
   acceptLoss(acceptance: LossAcceptance, done: Done<number>): void {
-    if (!this.serving(done)) return;
+    if (!this.serving(done) || !this.mayDelete(done)) return;
     if (this.live.leadership.admission !== undefined) this.live.gaps.acceptLoss(acceptance, done);
     else done(new LogError("not-leader", "only the leader moves the log's start"), 0);
+  }
+
+  private mayDelete(done: Done<number>): boolean {
+    const { application } = this.groupConfig;
+    if (application?.needsWholeLog !== true) return true;
+    const text = `the log's start cannot move: its entries are the data of ${describeProgram(nameOf(application))}`;
+    done(new LogError("bad-configuration", text), 0);
+    return false;
   }
 
   /** Reports the members as this node sees them. With a change, waits until it is committed. */

@@ -18,6 +18,11 @@ export function loadsWithin(responseBytesMax: number): number {
   return Math.min(loadsMax, Math.max(1, Math.floor(responseBytesMax / loadBytes)));
 }
 
+/** What a query counts towards the bytes of a turn. Even a short answer has run the program. */
+export function queryCost(answer: Uint8Array): number {
+  return Math.max(answer.length, turnBytesMax / 128);
+}
+
 /** Decides when entries are fetched. */
 export interface ReadGate {
   /** Calls `load` now or later. `load` must call `loaded` once it has responded. */

@@ -14,6 +14,8 @@ export interface ReadEntry {
   readonly index: number;
   readonly term: number;
   readonly body: Uint8Array;
+  /** See `Group.withRefusals`. */
+  readonly refused?: boolean;
 }
 
 /** Bodies of data entries. One that cannot be read is undefined. */

@@ -5,6 +5,7 @@ import type { Done } from "../base/task.ts";
 import type { Restorer } from "../commitlog/application.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import { type CommitLogLimits, commandsMax } from "../commitlog/limits.ts";
+import { nameOf } from "../commitlog/program-name.ts";
 import type { MemberStatus } from "../commitlog/protocol.ts";
 import { DiskFault, isFull } from "../io/disk.ts";
 import { asFault, type Fault } from "../io/faults.ts";
@@ -23,8 +24,10 @@ import { MembershipChanger } from "./membership/membership-changer.ts";
 import { PeerIdentities } from "./membership/peer-identities.ts";
 import type { OpenedGroup } from "./open-group.ts";
 import type { PeerLinks } from "./peers/links.ts";
-import { agesVersion, sessionTokenVersion } from "./peers/peer-frame.ts";
+import { agesVersion, programVersion, sessionTokenVersion } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
+import { ProgramCheck } from "./program-check.ts";
+import { ProgramReads } from "./program-reads.ts";
 import { Reads, type Staleness } from "./reads.ts";
 import { RetryingDisk } from "./repair/retrying-disk.ts";
 import { Scrubber } from "./repair/scrubber.ts";
@@ -68,6 +71,8 @@ export class Replica {
   readonly applier: Applier;
   readonly leadership: Leadership;
   readonly reads: Reads;
+  readonly programCheck: ProgramCheck;
+  readonly programReads: ProgramReads;
   readonly ages: GroupAges;
   readonly compactor: LogCompactor;
   readonly checkpoints: Checkpoints;
@@ -87,6 +92,13 @@ export class Replica {
     this.applier = this.makeApplier();
     this.leadership = this.makeLeadership();
     this.reads = this.makeReads();
+    this.programCheck = this.makeProgramCheck();
+    this.programReads = new ProgramReads({
+      application: options.groupConfig.application,
+      commitLog: this.commitLog,
+      reads: this.reads,
+      difference: () => this.programCheck.difference,
+    });
     this.ages = this.makeAges();
     this.compactor = this.makeCompactor();
     this.checkpoints = this.makeCheckpoints();
@@ -243,6 +255,24 @@ export class Replica {
     });
   }
 
+  private makeProgramCheck(): ProgramCheck {
+    const { groupConfig, links, others, ports } = this.options;
+    const { node: self, group } = this.at;
+    return new ProgramCheck({
+      self,
+      group,
+      ports,
+      own: nameOf(groupConfig.application),
+      recorded: () => this.commitLog.programName,
+      voters: () => this.opened.raft.view.voters,
+      others,
+      peers: () => this.identities.supporting(programVersion),
+      send: (to, frame) => void links().send(to, group, "control", frame),
+      isReadyLeader: () => this.leadership.admission !== undefined,
+      propose: (content, done) => this.leadership.configure(content, done),
+    });
+  }
+
   private makeAges(): GroupAges {
     const { config, groupConfig, health, links, ports } = this.options;
     const { group, directory, keeping, application } = groupConfig;
@@ -267,12 +297,16 @@ export class Replica {
 
   private makeCompactor(): LogCompactor {
     const { groupConfig, ports } = this.options;
+    const { application } = groupConfig;
     const { leadership, identities, opened } = this;
     return new LogCompactor({
       clock: ports.clock,
       retention: groupConfig.keeping,
       ageOf: (index) => this.ages.ageOf(index),
-      neededFrom: (starts) => groupConfig.application?.neededFrom?.(starts) ?? Number.POSITIVE_INFINITY,
+      neededFrom: (starts) =>
+        application?.needsWholeLog === true
+          ? 0
+          : (application?.neededFrom?.(starts) ?? Number.POSITIVE_INFINITY),
       commitLog: this.commitLog,
       store: opened.store,
       isReadyLeader: () => leadership.admission !== undefined,
@@ -417,7 +451,13 @@ export class Replica {
   /** Replaces the state with a leader's snapshot that is already on disk. */
   private restore(end: LogEnd, restorer: Restorer): void {
     if (this.opened.raft.view.role === "leader") return;
-    restorer.install();
+    try {
+      restorer.install();
+    } catch (error) {
+      if (!(error instanceof LogError && error.code === "program-failed")) throw error;
+      this.applier.stop();
+      return this.options.health.set("failed", error.message);
+    }
     const { members } = this.commitLog;
     this.runner.step({ type: "restored", now: this.now, end, ...(members !== undefined && { members }) });
     this.ignoreCorruptionUpTo(end);
@@ -517,6 +557,7 @@ export class Replica {
     this.applier.stop();
     this.leadership.stop();
     this.reads.stop();
+    this.programCheck.stop();
     this.membershipChanger.stop();
     this.runner.stop();
     this.scrubber.stop();

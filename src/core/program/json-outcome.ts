@@ -16,6 +16,11 @@ export function encodeOutcome(payload: EncodedOutcome): Uint8Array {
   return encoder.encode(JSON.stringify(payload));
 }
 
+/** Whether an encoded outcome begins with `{"r`. A result begins with `{"o` or `{}`. */
+export function isRefusalOutcome(outcome: Uint8Array): boolean {
+  return outcome[2] === 0x72;
+}
+
 /**
  * Decodes the outcome of a `Program` from the bytes that `append` returns.
  * @throws Refusal if the program rejected the command; TypeError for the outcome of another program, or of a

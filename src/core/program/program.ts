@@ -1,7 +1,7 @@
 import { concatBytes } from "../base/bytes.ts";
 import { type Application, type Command as Entry, snapshotChunkBytesMax } from "../commitlog/application.ts";
 import { whyNotStorable } from "./json-limits.ts";
-import { encodeOutcome, jsonOutcome, Refusal } from "./json-outcome.ts";
+import { encodeOutcome, isRefusalOutcome, jsonOutcome, Refusal } from "./json-outcome.ts";
 import { StateMap } from "./state-map.ts";
 
 /** A command's position in the log. It is unique, and the same on every node. */
@@ -74,6 +74,10 @@ export abstract class Program<Command, Outcome = void> implements Application {
 
   whyNotAppendable(body: Uint8Array): string | undefined {
     return whyNotStorable(body);
+  }
+
+  isRefusalOutcome(outcome: Uint8Array): boolean {
+    return isRefusalOutcome(outcome);
   }
 
   /** @throws Refusal. */

@@ -33,6 +33,8 @@ export interface LogClientOptions {
   readonly tls?: TlsOptions;
 }
 
+export const defaultTimeoutMs = 10_000;
+
 export const optionNames: readonly (keyof LogClientOptions)[] = [
   "peers",
   "group",
@@ -54,10 +56,22 @@ export interface CallOptions {
   readonly signal?: Signal;
 }
 
-/** The options of `LogClient.get` and `QuorumServer.query`. */
+/** The options of `QuorumServer.query`. */
 export interface ReadOptions extends CallOptions {
   /** With false, the node responds from its local state, which may be stale. By default true. */
   readonly linearizable?: boolean;
+}
+
+/** The options of `LogClient.get`. */
+export interface GetOptions extends ReadOptions {
+  /** As in `TailOptions`. */
+  readonly outcomes?: boolean;
+}
+
+/** The options of `LogClient.query`. */
+export interface QueryOptions extends CallOptions {
+  /** Fail unless the log belongs to the program of this name. By default any program may answer. */
+  readonly program?: string;
 }
 
 /** The options of `LogClient.tail`. */
@@ -71,6 +85,8 @@ export interface TailOptions {
   readonly after?: number | { readonly index: number; readonly term: number } | undefined;
   /** With false, the tail ends after the entries that were committed when it began. By default true. */
   readonly follow?: boolean;
+  /** With true, each entry has `refused`. The log must run a program. By default false. */
+  readonly outcomes?: boolean;
   /** With `follow: false`, how long to wait for the next entries. By default the client's timeout. */
   readonly timeoutMs?: number;
   /** Aborting it makes the loop throw LogError `cancelled`. */
@@ -82,6 +98,8 @@ export interface LogEntry {
   readonly index: number;
   readonly term: number;
   readonly data: Uint8Array;
+  /** With the option `outcomes`: whether the program refused the command, which then changed nothing. */
+  readonly refused?: boolean;
 }
 
 /** An entry's position in the log, and its outcome. */

@@ -14,8 +14,9 @@ import {
 } from "../../core/client/client.ts";
 import { type ClientPeer, clientConfig } from "../../core/client/client-config.ts";
 import { lostPosition } from "../../core/client/tailer.ts";
-import type { MemberStatus, NodeStatus } from "../../core/commitlog/protocol.ts";
+import type { MemberStatus, NodeStatus, LogEntry as WireEntry } from "../../core/commitlog/protocol.ts";
 import type { Address, Network } from "../../core/io/network.ts";
+import { jsonOutcome } from "../../core/program/json-outcome.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import { defaultGroup, defaultPeers } from "../base/defaults.ts";
@@ -46,13 +47,16 @@ import {
 import {
   type Appended,
   type CallOptions,
+  defaultTimeoutMs,
+  type GetOptions,
   type LogClientOptions,
   type LogEntry,
   optionNames,
-  type ReadOptions,
+  type QueryOptions,
   type TailOptions,
 } from "./client-options.ts";
 import { PacedPieces } from "./paced-pieces.ts";
+import { checkedQuery } from "./query-input.ts";
 import { Reachability } from "./reachability.ts";
 import { TailIterator, withPromptClose } from "./tail-iterator.ts";
 import { dialOf } from "./tls-options.ts";
@@ -86,7 +90,7 @@ export class LogClient {
    */
   constructor(options: LogClientOptions = {}, host?: ClientHost) {
     checkKeys(checkedObject("options", options), optionNames);
-    this.timeoutMs = checkedTimeoutMs(options.timeoutMs ?? 10_000);
+    this.timeoutMs = checkedTimeoutMs(options.timeoutMs ?? defaultTimeoutMs);
     this.turns = host?.turns ?? new Turns();
     this.clock = new SystemClock(this.turns);
     const sessions = checkedSwitch(options.sessions ?? true, "sessions");
@@ -177,17 +181,35 @@ export class LogClient {
   }
 
   /** @throws LogError index-out-of-range, internal-entry, timeout, ... */
-  async get(index: number, options: ReadOptions = {}): Promise<LogEntry> {
-    checkedSignal(options);
+  async get(index: number, given: GetOptions = {}): Promise<LogEntry> {
+    checkedSignal(given, ["outcomes"]);
+    const { outcomes = false, ...options } = given;
     const read = {
       timeout: this.micros(options),
       linearizable: checkedSwitch(options.linearizable ?? true, "linearizable"),
+      outcomes: checkedSwitch(outcomes, "outcomes"),
     };
-    const { term, body } = await this.call<{ index: number; term: number; body: Uint8Array }>(
-      options,
-      (done, started) => started(this.client.get(checkedIndex(index), read, done)),
+    const entry = await this.call<WireEntry>(options, (done, started) =>
+      started(this.client.get(checkedIndex(index), read, done)),
     );
-    return { index, term, data: body.slice() };
+    return copyOf(entry);
+  }
+
+  /**
+   * Asks the log's program, which answers with `answerQuery` from a state that includes every command acknowledged
+   * before this call. It writes nothing.
+   * @param input any JSON value of up to 64 KiB.
+   * @throws the program's Refusal; LogError `bad-configuration` if the log's program serves no queries.
+   */
+  async query<Answer = unknown>(input: unknown, given: QueryOptions = {}): Promise<Answer> {
+    checkedSignal(given, ["program"]);
+    const { program, ...options } = given;
+    const query = checkedQuery(input, program);
+    return jsonOutcome<Answer>(
+      await this.call<Uint8Array>(options, (done, started) =>
+        started(this.client.query(query, { timeout: this.micros(options) }, done)),
+      ),
+    );
   }
 
   /**
@@ -325,8 +347,8 @@ export class LogClient {
     end: AbortSignal,
     given: TailOptions,
   ): AsyncGenerator<LogEntry, void, undefined> {
-    const signal = checkedSignal(given, ["after"]);
-    const { after: position, ...others } = given;
+    const signal = checkedSignal(given, ["after", "outcomes"]);
+    const { after: position, outcomes = false, ...others } = given;
     const { after, afterTerm } = checkedAfter(position);
     if (after !== undefined && others.from !== undefined)
       throw new LogError("bad-configuration", "pass either from or after, not both");
@@ -334,21 +356,22 @@ export class LogClient {
     const { from = 0 } = options;
     if (typeof from !== "number") checkedIndex(from);
     const follow = checkedSwitch(options.follow ?? true, "follow");
+    checkedSwitch(outcomes, "outcomes");
     const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options, after);
     if (from > last || end.aborted) return;
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
     const first = options.from === undefined ? "first" : checkedIndex(from);
     const open = (events: TailEvents): TailHandle =>
-      this.client.tail(first, { resumes: after !== undefined, afterTerm }, events);
+      this.client.tail(first, { resumes: after !== undefined, afterTerm, outcomes }, events);
     const iterator = new TailIterator(open, { signal, last, idleMsMax });
     end.addEventListener("abort", () => iterator.close());
     try {
       for (let batch = await iterator.next(); batch !== undefined; batch = await iterator.next()) {
-        for (const { index, term, body } of batch) {
+        for (const entry of batch) {
           // The tail was cancelled, so drop the rest of the batch. The next read throws the reason.
           if (signal?.aborted === true || this.closed) break;
-          yield { index, term, data: body.slice() };
+          yield copyOf(entry);
         }
         this.begin();
       }
@@ -433,4 +456,10 @@ export class LogClient {
       }
     });
   }
+}
+
+/** The body is a view into a frame. */
+function copyOf({ index, term, body, refused }: WireEntry): LogEntry {
+  const data = body.slice();
+  return refused === undefined ? { index, term, data } : { index, term, data, refused };
 }

@@ -12,9 +12,11 @@ import {
 import { type FaultCode, LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
+import { queryBytesMax } from "../../core/commitlog/limits.ts";
 import { unknownOutcome } from "../../core/commitlog/outcomes.ts";
 import type { Group } from "../../core/node/group.ts";
 import type { Node } from "../../core/node/node.ts";
+import { queryCost } from "../../core/node/read-throttle.ts";
 import type { ReadEntry, TailResponse } from "../../core/node/reads.ts";
 import type { Turns } from "../base/turn.ts";
 import { type Contained, logContained } from "../wire/contained-log.ts";
@@ -39,11 +41,17 @@ interface AppendBatch extends GroupRequest {
 
 interface GetRequest extends GroupRequest {
   readonly index: number;
+  readonly outcomes: boolean;
+}
+
+interface QueryRequest extends GroupRequest {
+  readonly input: Buffer;
 }
 
 interface TailRequest extends GroupRequest {
   readonly from: number;
   readonly follow: boolean;
+  readonly outcomes: boolean;
 }
 
 /** The limits of one tail request. */
@@ -73,6 +81,8 @@ const grpcCodes: { readonly [code in FaultCode]?: status } = {
   "session-expired": status.FAILED_PRECONDITION,
   "sequence-gap": status.FAILED_PRECONDITION,
   "sequence-too-old": status.FAILED_PRECONDITION,
+  "bad-configuration": status.FAILED_PRECONDITION,
+  "program-failed": status.INTERNAL,
   "outcome-unknown": status.UNKNOWN,
   timeout: status.DEADLINE_EXCEEDED,
   cancelled: status.CANCELLED,
@@ -154,13 +164,18 @@ export class LogService {
         origin,
       );
     }),
-    Get: this.unary<GetRequest>((group, { index }, done, connection) => {
-      const onEntry = mapResult(done, (entry: ReadEntry) => ({
-        index: entry.index,
-        term: entry.term,
-        data: entry.body,
-      }));
-      group.get(index, true, connection.read(onEntry, bytesOf), connection.gate);
+    Get: this.unary<GetRequest>((group, { index, outcomes }, done, connection) => {
+      const onEntry = connection.read(mapResult(done, messageOf), bytesOf);
+      group.get(index, true, outcomes ? group.withRefusals(onEntry) : onEntry, connection.gate);
+    }),
+    Query: this.unary<QueryRequest>((group, { input }, done, connection) => {
+      if (input.length > queryBytesMax)
+        throw new LogError(
+          "entry-too-large",
+          `the query has ${input.length} bytes; allowed: ${queryBytesMax}`,
+        );
+      const onAnswer = mapResult(done, (answer: Uint8Array) => ({ answer }));
+      group.query({ program: "", input }, connection.read(onAnswer, queryCost), connection.gate);
     }),
     OpenSession: this.unary<GroupRequest>((group, _request, done) => {
       group.openSession(mapResult(done, (session) => ({ session })));
@@ -296,6 +311,7 @@ export class LogService {
         });
       };
       waiting = connection.read(done, (tail) => tail.entries.reduce((sum, one) => sum + bytesOf(one), 0));
+      if (call.request.outcomes) waiting = group.withRefusals(waiting);
       group.tail({ from, ...tailRound }, waiting, connection.gate);
     };
     const { from, follow } = call.request;
@@ -334,12 +350,16 @@ function sendTail(
   sent: () => void,
 ): void {
   if (tail.entries.length === 0) return void setImmediate(sent);
-  const entries = tail.entries.map(({ index, term, body }) => ({ index, term, data: body }));
+  const entries = tail.entries.map(messageOf);
   call.write({ entries, next: tail.next }, () => {
     // The stream emits `drain` only if its buffer was full.
     connection.drained();
     sent();
   });
+}
+
+function messageOf({ index, term, body, refused }: ReadEntry): object {
+  return refused === undefined ? { index, term, data: body } : { index, term, data: body, refused };
 }
 
 function isUnavailable(error: Error): boolean {

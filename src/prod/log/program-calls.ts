@@ -1,6 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { type Application, noOutcome } from "../../core/commitlog/application.ts";
+import { describeProgram, nameOf } from "../../core/commitlog/program-name.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Network } from "../../core/io/network.ts";
 import type { GroupConfig, NodeConfig } from "../../core/node/config.ts";
@@ -12,10 +13,16 @@ import { checkedSwitch } from "../client/client-input.ts";
 import type { CallOptions, ReadOptions } from "../client/client-options.ts";
 import { LogClient } from "../client/log-client.ts";
 
-/** @throws LogError bad-configuration unless the node has exactly one group. */
+/** @throws LogError bad-configuration unless the node has exactly one group, whose retention suits the program. */
 export function withProgram(config: NodeConfig, application: Application | undefined): NodeConfig {
   if (application === undefined) return config;
-  return { ...config, groups: [{ ...onlyGroup(config), application }] };
+  const group = onlyGroup(config);
+  if (application.needsWholeLog === true && group.keeping !== undefined)
+    throw new LogError(
+      "bad-configuration",
+      `retention would delete the data of ${describeProgram(nameOf(application))}: remove retentionHours and retentionBytes`,
+    );
+  return { ...config, groups: [{ ...group, application, comparesPrograms: true }] };
 }
 
 function onlyGroup({ groups }: NodeConfig): GroupConfig {

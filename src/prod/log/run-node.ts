@@ -1,3 +1,4 @@
+import type { Application } from "../../core/commitlog/application.ts";
 import type { Trace } from "../../core/io/trace.ts";
 import { runUntilStopped } from "../service/run.ts";
 import { notifyParent } from "../service/server-message.ts";
@@ -9,7 +10,7 @@ import { QuorumServer } from "./server.ts";
  * @returns the exit code.
  * @throws LogError if the node cannot start.
  */
-export function runNode(config: ServerConfig): Promise<number> {
+export function runNode(config: ServerConfig, program?: Application): Promise<number> {
   return runUntilStopped({
     logLevel: config.logLevel,
     stopTimeoutMs: config.stopTimeoutMs,
@@ -26,7 +27,11 @@ export function runNode(config: ServerConfig): Promise<number> {
             process.stderr.write(`${event.node} has failed: ${event.reason}\n`);
         },
       };
-      return new QuorumServer(config, logger, { listener, slow: () => logFile?.tryOpen() });
+      return new QuorumServer(config, logger, {
+        listener,
+        slow: () => logFile?.tryOpen(),
+        ...(program && { application: () => program }),
+      });
     },
   });
 }

@@ -56,7 +56,7 @@ const hello: ClientRequest & { type: "client-hello" } = {
   type: "client-hello",
   requestId: 9,
   versionLow: 1,
-  versionHigh: 5,
+  versionHigh: 6,
   group: groupId("g0"),
   cluster: "",
   name: "",
@@ -256,7 +256,7 @@ describe("client protocol codec", () => {
 describe("client handshake", () => {
   it("negotiates the highest version that both sides support", () => {
     const answer = respondToHello(hello, self);
-    expect(answer).to.deep.equal({ type: "server-hello", requestId: 9, version: 5, ...self });
+    expect(answer).to.deep.equal({ type: "server-hello", requestId: 9, version: 6, ...self });
     const nodes = [{ node: nodeId("n1"), address: "a:1" }];
     const reported = (version: number) => {
       const greeting = respondToHello({ ...hello, versionHigh: version }, { ...self, nodes });
@@ -274,7 +274,7 @@ describe("client handshake", () => {
       const answer = respondToHello({ ...hello, ...change }, self);
       return answer.type === "fault" ? `${answer.code} ${answer.leader}` : answer.type;
     };
-    expect(code({ versionLow: 6, versionHigh: 6 })).to.equal("wrong-version n1");
+    expect(code({ versionLow: 7, versionHigh: 7 })).to.equal("wrong-version n1");
     expect(code({ versionLow: 0, versionHigh: 0 })).to.equal("wrong-version n1");
     expect(code({ group: groupId("g1") })).to.equal("unknown-group n1");
     expect(code({ cluster: "c2" })).to.equal("wrong-cluster n1");

@@ -16,6 +16,7 @@ import {
   type Hello,
   readFrameHeader,
 } from "#core/node/peers/peer-frame";
+import { decodeProgramFrame } from "#core/node/peers/program-frame";
 import { decodeRecords, encodeRecords } from "#core/node/repair/repair";
 import {
   decodeChunk,
@@ -169,6 +170,8 @@ function decodePeerFrame(input: Uint8Array): unknown {
       return decodeChunk(reader);
     case "ages":
       return decodeAgesFrame(reader);
+    case "program":
+      return decodeProgramFrame(reader);
     case "raft": {
       const decoded = decodeMessage(reader);
       reader.done();

@@ -20,6 +20,8 @@ export const sessionTokenVersion = 5;
 export const agesVersion = 6;
 /** A node that announces this version responds to a request for its holdings. */
 export const holdingsVersion = 6;
+/** A node that announces this version accepts `program` frames. */
+export const programVersion = 7;
 const votersMax = 16;
 const addressBytesMax = 256;
 
@@ -63,6 +65,7 @@ export const frameTypes = {
   piece: 9,
   ages: 10,
   holdings: 11,
+  program: 12,
 } as const;
 export type FrameType = keyof typeof frameTypes;
 const typeNames: (FrameType | undefined)[] = [];

@@ -9,6 +9,7 @@ import { decodeRecords, serveFetch } from "../repair/repair.ts";
 import type { Replica } from "../replica.ts";
 import { decodeAgesFrame } from "./ages-frame.ts";
 import { decodeFetch, type GroupFrameType } from "./peer-frame.ts";
+import { decodeProgramFrame } from "./program-frame.ts";
 
 export interface PeerMessagesOptions {
   readonly group: GroupId;
@@ -34,6 +35,7 @@ export class PeerMessages {
     if (type === "offer" || type === "want" || type === "piece")
       return replica.snapshotTransfer.frame(from, type, reader);
     if (type === "ages") return replica.ages.received(from, decodeAgesFrame(reader));
+    if (type === "program") return replica.programCheck.received(from, decodeProgramFrame(reader));
     if (type === "fetch") return this.onFetch(replica, from, reader);
     if (type === "holdings") return replica.gaps.completeness.received(from, decodeHoldings(reader));
     if (type === "records") {

@@ -26,7 +26,7 @@ export type PeerMessage =
   | { readonly type: "hello" | "welcome"; readonly hello: Hello }
   | ({ readonly type: "want" } & ChunkRequest)
   | { readonly type: "offer"; readonly index: number }
-  | { readonly type: "piece" | "fetch" | "records" | "refuse" | "ages" | "holdings" };
+  | { readonly type: "piece" | "fetch" | "records" | "refuse" | "ages" | "holdings" | "program" };
 
 /** Checks one process in one group, by the messages that it has received. */
 export interface MessageRule {

@@ -1,0 +1,38 @@
+import { LogError } from "../base/errors.ts";
+import { answerBytesMax } from "../commitlog/limits.ts";
+import { whyNotStorable } from "./json-limits.ts";
+import { encodeOutcome, Refusal } from "./json-outcome.ts";
+
+const decoder = new TextDecoder();
+
+/** Passes a client's JSON to a program. @returns the answer or the refusal, encoded like an outcome. */
+export function answerQuery(input: Uint8Array, answer: (query: unknown) => unknown): Uint8Array | LogError {
+  const why = whyNotStorable(input);
+  if (why !== undefined) return new LogError("malformed-frame", `a query is invalid: ${why}`);
+  let query: unknown;
+  try {
+    query = JSON.parse(decoder.decode(input));
+  } catch (cause) {
+    return new LogError("malformed-frame", "a query must be JSON", { cause });
+  }
+  let encoded: Uint8Array;
+  try {
+    const ok = answer(query);
+    if (ok instanceof Promise) {
+      // An unhandled rejection would end the process.
+      ok.catch(() => undefined);
+      throw new TypeError("answerQuery must not be async");
+    }
+    encoded = encodeOutcome({ ok });
+  } catch (cause) {
+    // A query changes nothing, so the node continues.
+    if (!(cause instanceof Refusal))
+      return new LogError("program-failed", `the program failed on a query: ${String(cause)}`, { cause });
+    encoded = encodeOutcome({ refused: cause.message });
+  }
+  if (encoded.length <= answerBytesMax) return encoded;
+  return new LogError(
+    "entry-too-large",
+    `the answer has ${encoded.length} bytes; allowed: ${answerBytesMax}`,
+  );
+}

@@ -1,0 +1,165 @@
+// Declares `Symbol.asyncDispose` for programs that compile against an older library.
+/// <reference lib="esnext.disposable" preserve="true" />
+
+import { randomUUID } from "node:crypto";
+import { LogError } from "../../core/base/errors.ts";
+import type { Call } from "../../core/base/task.ts";
+import {
+  type Commit,
+  CommitFilter,
+  type EventLog,
+  EventWriter,
+  newAppend,
+  StreamReader,
+} from "../../core/events/event-calls.ts";
+import { type CommitPage, eventsProgram } from "../../core/events/format.ts";
+import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
+import { promisedTask } from "../base/promised.ts";
+import { checkedLimits } from "../client/call-options.ts";
+import type { CallLimits } from "../client/calls.ts";
+import { checkedObject, checkKeys, copyOptions } from "../client/client-input.ts";
+import { type CallOptions, defaultTimeoutMs, optionNames } from "../client/client-options.ts";
+import { LogClient } from "../client/log-client.ts";
+import { withPromptClose } from "../client/tail-iterator.ts";
+import type {
+  AppendEventsOptions,
+  AppendedEvents,
+  EventClientOptions,
+  ReadEventsOptions,
+  TailEventsOptions,
+} from "./event-options.ts";
+
+/**
+ * Stores JSON events in streams, on a log that runs the program `events`. See docs/EVENTS.md. Create one client and
+ * share it.
+ */
+export class EventClient<Event = unknown> {
+  private readonly log: LogClient;
+  private readonly timeoutMs: number;
+  private readonly writer = new EventWriter();
+
+  /** @throws LogError bad-configuration. */
+  constructor(options: EventClientOptions = {}) {
+    checkKeys(
+      checkedObject("options", options),
+      optionNames.filter((name) => name !== "sessions"),
+    );
+    this.log = new LogClient(options);
+    this.timeoutMs = options.timeoutMs ?? defaultTimeoutMs;
+  }
+
+  /**
+   * Appends all of the events to a stream, or none. They are stored once, however often the request is retried.
+   * @throws EventFault `conflict`, with `actualVersion`; `outcome-unknown`, with `id`; `limit-reached`;
+   * `bad-arguments`. After a LogError, nothing was stored.
+   */
+  async append(
+    stream: string,
+    events: readonly Event[],
+    options: AppendEventsOptions,
+  ): Promise<AppendedEvents> {
+    const limits = checkedLimits(options, { names: ["expectedVersion", "id"] }, this.timeoutMs);
+    const id = options?.id ?? randomUUID();
+    const append = newAppend(stream, events, { id, expectedVersion: options?.expectedVersion });
+    return await promisedTask(this.writer.append(this.logWithin(limits), append));
+  }
+
+  /**
+   * Yields the commits of one stream in order, including every one that was acknowledged before the first step.
+   * A stream that does not exist has none.
+   */
+  read(stream: string, options: ReadEventsOptions = {}): AsyncGenerator<Commit<Event>, void, undefined> {
+    return this.commitsOf(stream, copyOptions(options));
+  }
+
+  private async *commitsOf(
+    stream: string,
+    options: ReadEventsOptions,
+  ): AsyncGenerator<Commit<Event>, void, undefined> {
+    const limits = checkedLimits(options, { names: ["afterVersion"] }, this.timeoutMs);
+    const reader = new StreamReader(stream, options.afterVersion ?? 0);
+    for (;;) {
+      const commits = await promisedTask(reader.next(this.logWithin(limits)));
+      if (commits.length === 0) return;
+      yield* commits as readonly Commit<Event>[];
+    }
+  }
+
+  /**
+   * Yields the commits of all streams, exactly once and in the order of the log, across reconnects and leader changes.
+   * Leaving the loop ends the tail.
+   */
+  tail(options: TailEventsOptions = {}): AsyncGenerator<Commit<Event>, void, undefined> {
+    const end = new AbortController();
+    const ended = new LogError("cancelled", "the tail was closed");
+    return withPromptClose(this.commitsUntil(end, ended, copyOptions(options)), () => end.abort(ended));
+  }
+
+  private async *commitsUntil(
+    end: AbortController,
+    ended: Error,
+    options: TailEventsOptions,
+  ): AsyncGenerator<Commit<Event>, void, undefined> {
+    const { signal, timeoutMs } = checkedLimits(
+      options,
+      { names: ["from", "after", "follow"] },
+      this.timeoutMs,
+    );
+    // A tail that follows the log waits for the servers without limit.
+    const limits = { signal: end.signal, timeoutMs: options.follow === false ? timeoutMs : undefined };
+    const filter = new CommitFilter((options.from ?? options.after ?? undefined) === undefined);
+    const abort = (): void => end.abort(signal?.reason);
+    if (signal?.aborted === true) abort();
+    addAbortListener(signal, abort);
+    try {
+      for await (const { index, term, data } of this.log.tail({ ...options, signal: end.signal })) {
+        const commit = await promisedTask(
+          filter.commitIn(this.logWithin(limits), { index, term, body: data }),
+        );
+        if (commit !== undefined) yield commit as Commit<Event>;
+      }
+    } catch (error) {
+      if (end.signal.reason !== ended) throw error;
+    } finally {
+      removeAbortListener(signal, abort);
+    }
+  }
+
+  /** The log, for requests that share one timeout, which starts now. */
+  private logWithin({ timeoutMs = Number.POSITIVE_INFINITY, signal }: CallLimits): EventLog {
+    const { log } = this;
+    const deadline = performance.now() + timeoutMs;
+    const call =
+      <T>(request: (options: CallOptions) => Promise<T>): Call<T> =>
+      (done) => {
+        const leftMs = Math.ceil(deadline - performance.now());
+        const result =
+          leftMs > 0
+            ? request({ timeoutMs: leftMs, ...(signal && { signal }) })
+            : Promise.reject(new LogError("timeout", `timed out after ${timeoutMs} ms waiting for the log`));
+        result.then(
+          (value) => done(undefined, value),
+          (error: Error) => done(error, undefined as T),
+        );
+      };
+    return {
+      append: (body) => call(async (options) => (await log.append(body, options)).outcome),
+      query: (query) =>
+        call((options) => log.query<CommitPage>(query, { ...options, program: eventsProgram })),
+      get: (index) =>
+        call(async (options) => {
+          const { term, data } = await log.get(index, options);
+          return { index, term, body: data };
+        }),
+    };
+  }
+
+  /** Cancels all calls and closes all connections. */
+  close(): Promise<void> {
+    return this.log.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,33 @@
+// Public types. They must not depend on the types of Node.js.
+import type { CallOptions, LogClientOptions, TailOptions } from "../client/client-options.ts";
+
+/** The options of the `EventClient` constructor. */
+export type EventClientOptions = Omit<LogClientOptions, "sessions">;
+
+/** The options of `EventClient.append`. */
+export interface AppendEventsOptions extends CallOptions {
+  /** The number of events that the stream must have: 0 for a new one. With "any" there is no check. */
+  readonly expectedVersion: number | "any";
+  /**
+   * Identifies the append within its stream, for good. If a commit has this id already, nothing is stored, and its
+   * position is returned. By default a random one.
+   */
+  readonly id?: string | undefined;
+}
+
+/** The result of `EventClient.append`. */
+export interface AppendedEvents {
+  /** The stream's version after the append. */
+  readonly version: number;
+  /** The commit's index in the log. */
+  readonly index: number;
+}
+
+/** The options of `EventClient.read`. `timeoutMs` applies to each request. */
+export interface ReadEventsOptions extends CallOptions {
+  /** Skip the events up to this version. By default 0. */
+  readonly afterVersion?: number | undefined;
+}
+
+/** The options of `EventClient.tail`. A commit can be passed as `after`. */
+export type TailEventsOptions = Omit<TailOptions, "outcomes">;
