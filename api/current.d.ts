@@ -116,6 +116,15 @@ export namespace quorumlog_server {
   };
 }
 
+export namespace quorumlog_testing {
+  export {
+    type TestCluster,
+    type TestClusterOptions,
+    type TestService,
+    startCluster,
+  };
+}
+
 export namespace quorumlog_sim {
   export {
     type Address,
@@ -1610,6 +1619,7 @@ declare class QuorumServer<P extends Application = Application> {
   propose(command: CommandOf<P>, options?: CallOptions): Promise<OutcomeOf<P>>;
   query<T>(read: (program: P) => T, options?: ReadOptions): Promise<T>;
   stop(): Promise<void>;
+  crash(): Promise<void>;
   abandon(): Promise<void>;
 }
 
@@ -2397,6 +2407,32 @@ interface TaskPorts {
   readonly tasks?: TaskHealth | undefined;
 }
 
+interface TestCluster<P extends Application = Application> {
+  readonly peers: string;
+  readonly metadata: string;
+  readonly namespace: string;
+  readonly nameServers: string;
+  readonly brokerProxy: string;
+  readonly directory: string;
+  readonly servers: readonly string[];
+  leader(service: "log" | "metadata" | "brokers"): Promise<string>;
+  logNode(server?: string): QuorumServer<P>;
+  stop(server: string): Promise<void>;
+  crash(server: string): Promise<void>;
+  start(server: string): Promise<void>;
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+interface TestClusterOptions<P extends Application = Application> {
+  readonly services?: readonly TestService[];
+  readonly nodes?: 1 | 3;
+  readonly application?: () => P;
+  readonly logLevel?: "silent" | "error" | "warn" | "info" | "debug";
+}
+
+type TestService = "log" | "metadata" | "streams" | "brokers" | "broker-proxy";
+
 interface TimedCall<Call> {
   readonly call: Call;
   readonly invokedAt: number;
@@ -2863,6 +2899,8 @@ declare const situations: {
 declare const sizes: readonly ["network.bufferBytes", "network.bytesPerSecond", "disk.capacityBytes"];
 
 declare function sometimes(condition: unknown, name: string): void;
+
+declare function startCluster<P extends Application = Application>(options?: TestClusterOptions<P>): Promise<TestCluster<P>>;
 
 declare const startedFaults: {
   readonly crashLeader: "the leader crashes";

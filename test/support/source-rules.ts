@@ -35,6 +35,8 @@ const prodLayers = [
   "broker",
   "queue",
   "backup",
+  "local",
+  "testing",
 ];
 /** The same for `src/cli`. */
 const cliLayers = [

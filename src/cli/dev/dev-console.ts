@@ -1,8 +1,8 @@
 import type { Seed } from "../../operate/inspect/collect/collector.ts";
 import { defaultConsolePort } from "../../prod/base/defaults.ts";
 import { plainAccess } from "../../prod/client/cluster-access.ts";
+import { local } from "../../prod/local/ports.ts";
 import type { DevPorts, StackName } from "./ports.ts";
-import { local } from "./stacks.ts";
 
 /**
  * Starts the web console in this process, with which it exits.
@@ -22,7 +22,7 @@ export async function startConsole(
   });
   const seeds = {
     log: ports.log.map(([port]) => seed("grpc", port)),
-    streams: [seed("metadata", ports.streams.metadata)],
+    streams: ports.streams.metadata.map(([port]) => seed("metadata", port)),
     brokers: [seed("name-server", ports.brokers.nameServer)],
   };
   const credentials = { access: plainAccess, keys: undefined };

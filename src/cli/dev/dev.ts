@@ -5,22 +5,23 @@ import { CommandFault } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { commandFrom } from "../../prod/base/invocation.ts";
 import { exportCommand } from "../../prod/base/platform.ts";
+import type { StartServers } from "../../prod/local/local-server.ts";
+import { isFree, local } from "../../prod/local/ports.ts";
+import {
+  metadataAt,
+  namespaceAt,
+  peerList,
+  startBrokers,
+  startLog,
+  startStreams,
+} from "../../prod/local/stacks.ts";
 import { tableText } from "../client/output.ts";
 import { runCommander, wholeNumber } from "../command/commander.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";
 import { startConsole } from "./dev-console.ts";
-import type { LocalServices, RunningService } from "./local-services.ts";
-import { type DevPorts, devPorts, isFree, portCount, portsOf, type StackName, stackNames } from "./ports.ts";
+import { type LocalServices, type RunningService, serviceOf } from "./local-services.ts";
+import { type DevPorts, devPorts, portCount, portsOf, type StackName, stackNames } from "./ports.ts";
 import { runLocal } from "./run-local.ts";
-import {
-  local,
-  namespaceAt,
-  peerList,
-  type StartServices,
-  startBrokers,
-  startLog,
-  startStreams,
-} from "./stacks.ts";
 
 interface Values {
   readonly data?: string;
@@ -161,14 +162,17 @@ async function startStacks(
   ports: DevPorts,
   stacks: readonly StackName[],
 ): Promise<readonly RunningService[]> {
-  const starters: { readonly [stack in StackName]: (start: StartServices) => Promise<void> } = {
+  const starters: { readonly [stack in StackName]: (start: StartServers) => Promise<void> } = {
     log: (start) => startLog(start, directory, ports.log),
     streams: (start) => startStreams(start, directory, ports.streams),
     brokers: (start) => startBrokers(start, directory, ports.brokers),
   };
   const started = stacks.map(async (stack) => {
     const running: RunningService[] = [];
-    await starters[stack](async (some) => void running.push(...(await services.start(some))));
+    await starters[stack](
+      async (some) =>
+        void running.push(...(await services.start(some.map((one) => serviceOf(one, directory))))),
+    );
     return running;
   });
   return (await Promise.all(started)).flat();
@@ -179,7 +183,7 @@ function environmentOf(ports: DevPorts, stacks: readonly StackName[]): { readonl
   const { metadata } = ports.streams;
   const variables = {
     log: { QUORUMLOG_PEERS: peerList(ports.log.map(([port]) => port)) },
-    streams: { QUORUMLOG_METADATA: local(metadata), QUORUMLOG_NAMESPACE: namespaceAt(metadata) },
+    streams: { QUORUMLOG_METADATA: metadataAt(metadata), QUORUMLOG_NAMESPACE: namespaceAt(metadata) },
     brokers: { NAMESRV_ADDR: local(ports.brokers.nameServer) },
   };
   return Object.fromEntries(stacks.flatMap((stack) => Object.entries(variables[stack])));

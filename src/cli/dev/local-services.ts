@@ -3,8 +3,12 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { program } from "../../prod/base/invocation.ts";
 import type { Role } from "../../prod/base/roles.ts";
+import { type LocalServer, writeConfig } from "../../prod/local/local-server.ts";
+import { local } from "../../prod/local/ports.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";
 import { boundVariable, type ServerMessage } from "../../prod/service/server-message.ts";
+import type { ProxyOptions } from "../../prod/stream/proxy-server.ts";
+import { confFile } from "../command/home.ts";
 import { ServerProcess } from "../command/server-process.ts";
 
 export interface LocalService {
@@ -19,6 +23,23 @@ export interface LocalService {
 export interface RunningService extends LocalService {
   readonly pid: number;
   readonly log: string;
+}
+
+/** Writes the server's configuration file into the directory. */
+export function serviceOf(server: LocalServer, directory: string): LocalService {
+  const { role, port } = server;
+  const args =
+    server.role === "write-proxy"
+      ? proxyArguments(server.options)
+      : ["--config", writeConfig(directory, server)];
+  return { role, address: local(port), name: `${role.replace("-", " ")} ${local(port)}`, args };
+}
+
+function proxyArguments({ namespace, port, statsPort, shard }: ProxyOptions): string[] {
+  return [
+    ...["--config", confFile("write_proxy.conf"), "--namespace", namespace],
+    ...["--port", `${port}`, "--http-port", `${statsPort}`, "--shard", `${shard}`],
+  ];
 }
 
 const stopMsMax = 12_000;

@@ -1,23 +1,13 @@
-import * as net from "node:net";
+import type { BrokerPorts, LogPorts, StreamPorts } from "../../prod/local/stacks.ts";
 
 export const stackNames = ["log", "streams", "brokers"] as const;
 /** A set of services that `quorumlog dev` starts together. */
 export type StackName = (typeof stackNames)[number];
 
-export interface StreamPorts {
-  readonly metadata: number;
-  readonly bookies: readonly number[];
-  readonly proxies: readonly (readonly [port: number, httpPort: number])[];
-}
-
 export interface DevPorts {
-  readonly log: readonly (readonly [port: number, httpPort: number])[];
+  readonly log: LogPorts;
   readonly streams: StreamPorts;
-  readonly brokers: {
-    readonly nameServer: number;
-    readonly members: readonly (readonly [port: number, raftPort: number])[];
-    readonly proxy: number;
-  };
+  readonly brokers: Required<BrokerPorts>;
 }
 
 /** How many consecutive ports `--base-port` takes. */
@@ -32,7 +22,7 @@ export function devPorts(base: number | undefined): DevPorts {
   if (base === undefined)
     return {
       log: three.map((n) => [40_911 + n, 41_911 + n]),
-      streams: { metadata: 2_181, bookies: three.map((n) => 3_181 + n), proxies: [[4_181, 5_181]] },
+      streams: { metadata: [[2_181]], bookies: three.map((n) => 3_181 + n), proxies: [[4_181, 5_181]] },
       brokers: {
         nameServer: 9_876,
         members: three.map((n) => [30_911 + 10 * n, 30_912 + 10 * n]),
@@ -42,7 +32,7 @@ export function devPorts(base: number | undefined): DevPorts {
   return {
     log: three.map((n) => [base + n, base + 3 + n]),
     streams: {
-      metadata: base + 6,
+      metadata: [[base + 6]],
       bookies: three.map((n) => base + 7 + n),
       proxies: [[base + 10, base + 11]],
     },
@@ -56,13 +46,4 @@ export function devPorts(base: number | undefined): DevPorts {
 
 export function portsOf(ports: DevPorts, stack: StackName): readonly number[] {
   return Object.values(ports[stack]).flat(2);
-}
-
-/** Whether a server could listen on a port of the loopback interface now. */
-export function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = net.createServer();
-    server.once("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
 }

@@ -3,11 +3,12 @@ import { defaultLedgersRoot, defaultNamespacePath } from "../../prod/base/defaul
 import { commandFrom, root } from "../../prod/base/invocation.ts";
 import { quoted } from "../../prod/base/platform.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
+import { local } from "../../prod/local/ports.ts";
+import { namespaceAt, startStreams } from "../../prod/local/stacks.ts";
 import { parseDash } from "../command/dash-command.ts";
 import type { DashArguments } from "../command/options.ts";
-import type { LocalServices } from "../dev/local-services.ts";
+import { type LocalServices, serviceOf } from "../dev/local-services.ts";
 import { runLocal } from "../dev/run-local.ts";
-import { local, namespaceAt, startStreams } from "../dev/stacks.ts";
 
 const syntax = {
   about: "run a metadata server, three bookies and three write proxies with a bound namespace, until Ctrl-C",
@@ -65,16 +66,17 @@ async function start(services: LocalServices, directory: string, port: number): 
   print(`data and logs: ${directory}`);
   await startStreams(
     async (some) => {
-      for (const { name, pid } of await services.start(some)) print(`${name.padEnd(28)} process ${pid}`);
+      const running = await services.start(some.map((one) => serviceOf(one, directory)));
+      for (const { name, pid } of running) print(`${name.padEnd(28)} process ${pid}`);
     },
     directory,
     {
-      metadata: port,
+      metadata: [[port]],
       bookies: members.map((n) => port + 1_000 + n),
       proxies: members.map((n) => [port + 2_000 + n, port + 3_000 + n]),
     },
   );
-  printNextSteps(local(port), namespaceAt(port));
+  printNextSteps(local(port), namespaceAt([[port]]));
 }
 
 function printNextSteps(servers: string, uri: string): void {

@@ -1,4 +1,5 @@
 import type { Micros } from "../../core/base/units.ts";
+import { Handles } from "./handles.ts";
 
 /**
  * The event-loop turn shared by all ports of one node. Every port callback begins with `enter`, and the time
@@ -6,6 +7,8 @@ import type { Micros } from "../../core/base/units.ts";
  * same timestamp.
  */
 export class Turns {
+  /** What those ports hold open. */
+  readonly handles: Handles = new Handles();
   /** -1 until the clock is read in this turn. */
   private sampled: Micros = -1;
   private sampledWall: Micros = -1;

@@ -3,6 +3,7 @@ import type { ConsumerSettings } from "../../core/broker/consume/consumer-settin
 import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
 import type { OperationSettings } from "../../core/broker/operation-settings.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
+import type { StoreLimits } from "../../core/storage/options.ts";
 import { splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
@@ -70,6 +71,7 @@ export interface BrokerSettings extends ServiceSettings {
   /** `diskSpaceWarningLevelRatio`, if it is set. */
   readonly diskPercentMax: number | undefined;
   readonly timing?: Timing;
+  readonly storeLimits?: StoreLimits;
   readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
 }

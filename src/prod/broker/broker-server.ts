@@ -44,7 +44,7 @@ const whyClientsCannotWrite =
 /** A broker in this process, with its Raft node. */
 export class BrokerServer {
   private readonly settings: BrokerSettings;
-  private readonly raft: RaftNode;
+  readonly raft: RaftNode;
   private readonly logger: Logger;
   private readonly service: BrokerService;
   private readonly legacy: LegacyCommitLog | undefined;
@@ -199,7 +199,7 @@ export class BrokerServer {
       groups,
       readOnly: false,
       compatibleWith: settings.compatibleWith,
-      limits: { ...defaultLimits, ...settings.timing, checkpointBytes },
+      limits: { ...defaultLimits, ...settings.timing, ...settings.storeLimits, checkpointBytes },
     });
     defineBrokerMetrics(metrics.registry, this.service);
   }
@@ -251,6 +251,12 @@ export class BrokerServer {
     this.unwatch();
     await this.raft.stop(() => this.service.stop(), this.service.drain, this.settings.drainSeconds);
     this.legacy?.stop();
+  }
+
+  crash(): Promise<void> {
+    clearInterval(this.diskTimer);
+    this.unwatch();
+    return this.raft.crash();
   }
 
   abandon(): Promise<void> {

@@ -24,6 +24,7 @@ export class NameServerProcess {
   private readonly settings: PortSettings;
   private readonly service: NameServer;
   private readonly monitor: Monitor;
+  private readonly turns = new Turns();
   private readonly clock: SystemClock;
   private readonly wires: WireTcp;
   private readonly proxies = new ProxyDirectory();
@@ -45,7 +46,7 @@ export class NameServerProcess {
       notReady: () => (this.isListening ? [] : ["the name server is starting"]),
     });
     const { isStarved } = this.monitor;
-    const turns = new Turns();
+    const { turns } = this;
     this.clock = new SystemClock(turns);
     const config = {
       bindAddress: settings.host,
@@ -103,6 +104,11 @@ export class NameServerProcess {
     await this.monitor.drain(this.clock, {});
     this.listener?.close();
     this.monitor.close();
+  }
+
+  crash(): Promise<void> {
+    this.monitor.close();
+    return this.turns.handles.halt();
   }
 
   /** Loads the metrics library only now, because most name servers have no HTTP port. */

@@ -2,6 +2,7 @@ import * as os from "node:os";
 import type { Release } from "../../core/base/releases.ts";
 import { defaultUsageLimits, type UsageLimits } from "../../core/ledger/bookie/store/disk-space.ts";
 import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
+import type { StoreLimits } from "../../core/storage/options.ts";
 import { joinAddress } from "../base/address.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
@@ -46,6 +47,8 @@ export interface BookieSettings extends MetadataLocation, BookieSecurity {
   readonly ledgerDirectory: string;
   readonly extraLedgerDirectories: readonly string[];
   readonly usage: UsageLimits;
+  /** For the journal. */
+  readonly storeLimits?: StoreLimits;
   /** 0 disables HTTP. */
   readonly httpPort: number;
   readonly collectIntervalMs: number;

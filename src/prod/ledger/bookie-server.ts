@@ -17,6 +17,7 @@ import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { logMetadataOutage } from "../metadata/log-outage.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
+import { HaltableDisk } from "../ports/haltable-disk.ts";
 import { HostRandom } from "../ports/random.ts";
 import { diskReport, trafficOf } from "../report/own-report.ts";
 import { Monitor } from "../service/monitor.ts";
@@ -77,7 +78,7 @@ export class BookieServer {
       {
         clock: this.clock,
         tasks: this.monitor.tasks,
-        disk: this.disk,
+        disk: new HaltableDisk(this.disk, turns.handles),
         wire: this.createWire(),
         random: new HostRandom(),
         metadata,
@@ -246,6 +247,13 @@ export class BookieServer {
     if (metadata !== undefined) await new Promise<void>((resolve) => metadata.close(() => resolve()));
     this.monitor.close();
   }
+
+  crash(): Promise<void> {
+    this.unwatch();
+    this.monitor.close();
+    this.metadata?.simulateCrash();
+    return this.turns.handles.halt();
+  }
 }
 
 function configOf(settings: BookieSettings): BookieConfig {
@@ -262,7 +270,7 @@ function configOf(settings: BookieSettings): BookieConfig {
     service: { endpoints, properties: [] },
     readOnly: settings.readOnly,
     connectionsMax,
-    journal: defaultStoreLimits,
+    journal: settings.storeLimits ?? defaultStoreLimits,
     // A larger entry takes several journal records, of a kind that release 0.2 cannot read.
     limits: {
       ...defaultBookieLimits,

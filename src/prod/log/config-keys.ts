@@ -155,8 +155,8 @@ const nodeKeys: { readonly [Key in keyof NodeValues]: KeyOptions<NodeValues[Key]
     doc: "The address to listen on for peers and clients, if it differs from the node's host in dLegerPeers. 0.0.0.0 listens on all interfaces.",
   },
   httpPort: {
-    rule: optional(wholeNumber(1, 65_535, 0)),
-    doc: "The port for health checks and metrics. By default the node's port in dLegerPeers plus 1000.",
+    rule: optional(wholeNumber(0, 65_535, 0)),
+    doc: "The port for health checks and metrics; 0 disables it. By default the node's port in dLegerPeers plus 1000.",
   },
   httpHost: {
     rule: host("127.0.0.1"),

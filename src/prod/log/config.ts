@@ -45,7 +45,7 @@ export interface ServerConfig {
   /** Undefined for plaintext. */
   readonly tls: ServerTls | undefined;
   readonly httpHost: string;
-  /** The port for health checks and metrics. */
+  /** The port for health checks and metrics; 0 disables it. */
   readonly httpPort: number;
   readonly logLevel: string;
   /** How long a graceful shutdown may take. */
@@ -173,8 +173,12 @@ function assemble(config: Config): ServerConfig {
   const listenHost = config.get("listenHost") ?? address.host;
   const httpPort = config.get("httpPort") ?? address.port + 1_000;
   const httpHost = config.get("httpHost");
-  if (httpPort > 65_535) config.wrong("httpPort", "a whole number from 1 to 65535");
-  if (httpPort === address.port) config.wrong("httpPort", "a port other than the node's own in dLegerPeers");
+  if (httpPort > 65_535)
+    config.problem(
+      `the default httpPort, the node's port plus 1000, would be ${httpPort}. Set httpPort to at most 65535, or to 0 to disable it.`,
+    );
+  if (httpPort !== 0 && httpPort === address.port)
+    config.wrong("httpPort", "a port other than the node's own in dLegerPeers");
   const joins = config.get("join");
   // An invalid value is an error even while TLS is off.
   config.get("tlsClientAuth");

@@ -111,7 +111,7 @@ export class QuorumServer<P extends Application = Application> {
     this.hasStarted = true;
     for (const warning of config.warnings) this.logger.warn(warning);
     await this.raft.start(this.slow);
-    const http = this.raft.monitor.origin;
+    const http = config.httpPort === 0 ? undefined : this.raft.monitor.origin;
     const tls = config.tls !== undefined;
     this.logger.info(
       { listen: config.node.listen, tls, http, data: config.dataDirectory, version },
@@ -152,6 +152,15 @@ export class QuorumServer<P extends Application = Application> {
     this.stopping = true;
     await this.raft.stop(() => this.program?.close());
     this.logger.info("stopped");
+  }
+
+  /**
+   * For tests: stops as if the process were killed. It transfers no leadership, and completes no request and no
+   * write. Resolves once the directory and the ports are free.
+   */
+  async crash(): Promise<void> {
+    this.stopping = true;
+    await Promise.all([this.raft.crash(), this.program?.close()]);
   }
 
   /**

@@ -35,7 +35,7 @@ const standaloneAddress = "127.0.0.1:0";
 /** A metadata server in this process, with its Raft node. */
 export class MetadataNode {
   private readonly config: ZookeeperConfig;
-  private readonly raft: RaftNode;
+  readonly raft: RaftNode;
   private readonly service: MetadataService;
   private isListening = false;
 
@@ -131,7 +131,7 @@ export class MetadataNode {
       groups,
       readOnly: false,
       compatibleWith: config.compatibleWith,
-      limits: { ...defaultLimits, ...config.timing, ...startupReads },
+      limits: { ...defaultLimits, ...config.timing, ...config.storeLimits, ...startupReads },
     };
     this.raft.create(nodeConfig, network);
     defineMetadataMetrics(metrics.registry, this.service, refusalLog.counts);
@@ -160,6 +160,10 @@ export class MetadataNode {
       () => new Promise((resolve) => this.service.stop(resolve)),
       this.service.drainSteps(this.raft.node),
     );
+  }
+
+  crash(): Promise<void> {
+    return this.raft.crash();
   }
 
   abandon(): Promise<void> {

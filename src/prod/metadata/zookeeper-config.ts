@@ -5,6 +5,7 @@ import type { Address } from "../../core/io/network.ts";
 import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
 import { fourLetterWords } from "../../core/metadata/codes.ts";
 import { defaultMetadataLimits, requestBytesCeiling } from "../../core/metadata/limits.ts";
+import type { StoreLimits } from "../../core/storage/options.ts";
 import { joinAddress } from "../base/address.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
@@ -57,6 +58,7 @@ export interface ZookeeperConfig extends ServiceSettings {
   /** Whether it runs alone, without a peer port. */
   readonly isStandalone: boolean;
   readonly timing?: Timing;
+  readonly storeLimits?: StoreLimits;
   readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
 }

@@ -30,6 +30,7 @@ export class SystemClock implements Clock {
 
   constructor(turns: Turns) {
     this.turns = turns;
+    turns.handles.add(() => clearTimeout(this.host));
   }
 
   monotonic(): Micros {
@@ -110,6 +111,7 @@ export class SystemClock implements Clock {
   }
 
   private first(): PendingTimer | undefined {
+    if (this.turns.handles.isHalted) return undefined;
     for (;;) {
       const first = this.heap[0];
       if (first === undefined || first.fire !== undefined) return first;

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Logger } from "pino";
+import { LogError } from "../../core/base/errors.ts";
 import { second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import { ClockHealth } from "../../core/io/clock-health.ts";
@@ -120,6 +121,8 @@ export class Monitor {
 
   /** Call it first, so that probes are answered during a long startup. @throws LogError unavailable. */
   async start(onWaiting?: (reason: string) => void): Promise<void> {
+    if (this.isStopping)
+      throw new LogError("stopping", `${this.options.name} was stopped before it had started`);
     const { hosts = [], httpHost, httpPort, tls, logger } = this.options;
     if (onWaiting !== undefined) this.wait.onLongWait = onWaiting;
     this.reserve.start();
@@ -188,6 +191,8 @@ export class Monitor {
   }
 
   close(): void {
+    this.isStopping = true;
+    this.wait.cancel();
     this.http?.close();
     this.reserve.stop();
     this.overload.stop();

@@ -60,6 +60,7 @@ export class TcpNetwork extends DialNetwork<NetworkOptions> {
       if (!secured) security.markPlaintext(socket);
     };
     const guard = new PortGuard({
+      accepted: (socket) => turns.handles.addSocket(socket),
       handshake: security.handshake,
       greeted: (socket, greeting, secured) => {
         if (greeting.service === "client" && guard.rejectIfOverLimit(socket)) return;
@@ -79,12 +80,12 @@ export class TcpNetwork extends DialNetwork<NetworkOptions> {
       done(error === undefined ? undefined : listenError(address, error));
     });
     return {
-      close: () => {
+      close: turns.handles.add(() => {
         security.close();
         guard.close();
         frames.close();
         grpc.close();
-      },
+      }),
     };
   }
 }

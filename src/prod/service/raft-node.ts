@@ -16,6 +16,7 @@ import { Metrics } from "../metrics/metrics.ts";
 import { SystemClock } from "../ports/clock.ts";
 import type { DirectorySetting } from "../ports/directory.ts";
 import { FileDisk } from "../ports/disk.ts";
+import { HaltableDisk } from "../ports/haltable-disk.ts";
 import { HostRandom } from "../ports/random.ts";
 import { logMembershipDifferences, membershipDifferences } from "../report/membership-differences.ts";
 import { diskReport } from "../report/own-report.ts";
@@ -72,6 +73,7 @@ export class RaftNode {
   readonly monitor: Monitor;
   private readonly options: RaftNodeOptions;
   private readonly disk: FileDisk;
+  private readonly haltable: HaltableDisk;
   private readonly trace: Trace;
   private readonly reachability: PeerReachability;
   private readonly refusals = new PeerRefusals();
@@ -100,6 +102,7 @@ export class RaftNode {
     this.disk = new FileDisk(directory, turns, this.metrics.disk, (file) =>
       logger.warn({ file }, "no file descriptor is left, and the log is waiting for one: see ulimit -n"),
     );
+    this.haltable = new HaltableDisk(this.disk, turns.handles);
     this.disk.answer = (question) => {
       turns.enter();
       return answerBackup(question, this.node.groups.values(), this.clock);
@@ -124,11 +127,11 @@ export class RaftNode {
 
   /** @param network `tcp`, or a network that wraps it. */
   create(config: NodeConfig, network: Network = this.tcp): Node {
-    const { clock, disk, random, trace, contained } = this;
+    const { clock, random, trace, contained } = this;
     this.joins = config.groups.some(({ join }) => join === true);
     this.created = new Node(config, {
       clock,
-      disk,
+      disk: this.haltable,
       network,
       random,
       trace,
@@ -167,7 +170,7 @@ export class RaftNode {
    */
   async start(slow?: () => void, onWaiting?: (reason: string) => void): Promise<void> {
     try {
-      await this.step((done) => this.disk.makeDirectory("", done));
+      await this.step((done) => this.haltable.makeDirectory("", done));
       for (const { directory } of this.node.config.groups)
         refuseUnfinishedLog(this.options.directory, directory);
       refuseOtherLog(
@@ -233,6 +236,13 @@ export class RaftNode {
     this.disk.stopWaitingForDescriptors();
     await new Promise<void>((resolve) => this.node.stop(resolve));
     this.monitor.close();
+  }
+
+  /** Stops as if the process were killed, but leaves the process running. */
+  crash(): Promise<void> {
+    this.unwatch();
+    this.monitor.close();
+    return this.turns.handles.halt();
   }
 
   /** Abandons a startup because the process is about to exit. Nothing has been acknowledged yet. */

@@ -325,6 +325,16 @@ export class ProxyServer {
     await this.cluster.close();
   }
 
+  crash(): Promise<void> {
+    this.isStopping = true;
+    for (const unwatch of this.watchers) unwatch();
+    this.monitor.close();
+    this.port.disconnectAll();
+    this.port.close();
+    this.grpc.forceShutdown();
+    return this.cluster.crash();
+  }
+
   private async handOver(): Promise<void> {
     const { metadata, turns } = this.cluster;
     const { member, proxy } = this;

@@ -105,6 +105,12 @@ export class StreamCluster {
     return { clock, ledgers: this.ledgers, store: new StreamStore(this.metadata, this.namespace) };
   }
 
+  /** Drops every connection. The sessions last until they time out. */
+  crash(): Promise<void> {
+    for (const session of [this.metadata, this.ledgerMetadata]) session?.simulateCrash();
+    return this.turns.handles.halt();
+  }
+
   async close(): Promise<void> {
     this.turns.enter();
     this.ledgers?.close();

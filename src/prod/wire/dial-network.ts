@@ -44,7 +44,8 @@ export class DialNetwork<Options extends DialOptions = DialOptions> implements N
       turns.enter();
       refusable.refuse(refusal);
     };
-    stream.attach(dial({ address, service, stream, dial: secured, refused, wrongProtocol }), events);
+    const { handles } = turns;
+    stream.attach(dial({ address, service, stream, handles, dial: secured, refused, wrongProtocol }), events);
     return refusable ?? stream;
   }
 }

@@ -2,6 +2,7 @@ import * as net from "node:net";
 import { LogError } from "../../core/base/errors.ts";
 import type { Address, CloseReason, Service } from "../../core/io/network.ts";
 import { splitAddress } from "../base/address.ts";
+import type { Handles } from "../base/handles.ts";
 import { listenTo } from "./frame-port.ts";
 import { SocketDuplex } from "./frame-socket.ts";
 import type { Duplex, FrameStream } from "./frame-stream.ts";
@@ -15,6 +16,7 @@ export interface DialledOptions {
   readonly address: Address;
   readonly service: Service;
   readonly stream: FrameStream;
+  readonly handles: Handles;
   /** Without it, the connection is plaintext. */
   readonly dial: TlsDial | undefined;
   /** The connection was rejected. If authentication failed, reconnecting will not help. */
@@ -34,6 +36,7 @@ export function dial(options: DialledOptions): Duplex {
     return new SocketDuplex(new net.Socket(), false);
   }
   const socket = connected(options);
+  options.handles.addSocket(socket);
   socket.write(encodeGreeting(service));
   let seen: Buffer = Buffer.alloc(0);
   // Start the timer after the lookup: time lost to an unresponsive DNS server must not count against the

@@ -25,6 +25,8 @@ const connectionsMaxDefault = 16_384;
 export type GuardRefusal = "http1" | "garbage" | "silent" | "too-many" | "tls";
 
 export interface GuardEvents {
+  /** Called first, for every connection. */
+  accepted?(socket: net.Socket): void;
   /** It began with a greeting. `secured` is set if it uses TLS. */
   greeted(socket: net.Socket, greeting: Greeting, secured: boolean): void;
   /** It began with the HTTP/2 preface. */
@@ -53,6 +55,7 @@ export class PortGuard {
     const max = descriptorsMax();
     this.lastDescriptor = max - descriptorsKept(max);
     this.server = net.createServer({ noDelay: true }, (socket) => {
+      events.accepted?.(socket);
       const isFull = descriptorOf(socket) > this.lastDescriptor || events.isStarved?.() === true;
       if (!isFull) return this.detectProtocol(socket, false);
       events.refused("too-many", socket.remoteAddress ?? "");

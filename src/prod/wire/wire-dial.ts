@@ -36,6 +36,7 @@ export function dialWire(
     context === undefined || upgrade !== undefined
       ? net.connect(to)
       : context.connect({ ...to, ...hostTlsOptions(host) });
+  turns.handles.addSocket(socket);
   const remote: RemoteEnd = { host, port, isLoopback: isLoopback(host) };
   const pipe = new SocketPipe(socket, turns);
   const stream = new WireStream(pipe, false, { protocol, remote, limits: bufferLimits.client });

@@ -76,6 +76,7 @@ export class WireTcp implements WireNetwork {
         ? tlsAcceptorOf(acceptor, secured, options)
         : upgradeAcceptorOf(acceptor, secured, upgrade, failedUpgrade));
     const server = net.createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+      turns.handles.addSocket(socket);
       if (this.options.isStarved?.() === true) socket.destroy();
       else if (handshakes === undefined) acceptor.adopt(socket);
       else handshakes.accept(socket);
@@ -97,11 +98,11 @@ export class WireTcp implements WireNetwork {
     });
     return {
       ip: () => (server.address() as net.AddressInfo | null)?.address,
-      close: () => {
+      close: turns.handles.add(() => {
         server.close();
         handshakes?.close();
         acceptor.close();
-      },
+      }),
     };
   }
 

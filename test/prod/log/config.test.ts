@@ -81,10 +81,16 @@ describe("configuration", () => {
     expect([config.node.readOnly, config.logLevel]).to.deep.equal([true, "warn"]);
   });
 
+  it("disables the HTTP port with 0, and explains a default that is out of range", () => {
+    const flags = { dLegerSelfId: "n0", dLegerPeers: "n0-127.0.0.1:65000" };
+    expect(problems({ flags }).join()).to.contain("would be 66000. Set httpPort");
+    expect(load({ flags: { ...flags, httpPort: "0" } }).httpPort).to.equal(0);
+  });
+
   it("accepts only digits within range as a number, and no other numeric syntax", () => {
     const port = (httpPort: string): readonly string[] => problems({ flags: { ...good, httpPort } });
     expect(port("00080")).to.deep.equal([]);
-    for (const text of ["", "0", "65536", "1e3", "0x50", "+80", "80.0", "8 0", "12345678901234567"])
+    for (const text of ["", "-1", "65536", "1e3", "0x50", "+80", "80.0", "8 0", "12345678901234567"])
       expect(port(text), text).to.have.length(1);
     for (const text of ["", "constructor", "1", "yes"])
       expect(problems({ flags: { ...good, readOnly: text } }), text).to.have.length(1);
@@ -150,7 +156,7 @@ describe("configuration", () => {
     });
     expect(reported).to.have.length(4);
     const all = reported.join("\n");
-    expect(all).to.match(/httpPort is "abc" \(.*node\.conf:4\); allowed: a whole number from 1 to 65535/);
+    expect(all).to.match(/httpPort is "abc" \(.*node\.conf:4\); allowed: a whole number from 0 to 65535/);
     expect(all).to.match(
       /segmentBytes is "12" \(.*node\.conf:5\); allowed: a multiple of 4096 from 65536 to/,
     );

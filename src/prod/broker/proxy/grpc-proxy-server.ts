@@ -90,17 +90,27 @@ export class GrpcProxyServer {
   }
 
   async stop(): Promise<void> {
-    this.isStopped = true;
-    clearTimeout(this.timer);
-    this.unwatch();
+    this.stopProbing();
     await this.monitor.drain(new SystemClock(new Turns()), {
       handOver: (done) =>
         this.isListening ? void Promise.all([this.withdraw(), this.proxy.handOver()]).then(done) : done(),
       stopAccepting: () => this.proxy.stopAccepting(),
       isBusy: () => this.proxy.isBusy,
     });
+    await this.crash();
+  }
+
+  /** Closes every connection, without a hand-over. */
+  async crash(): Promise<void> {
+    this.stopProbing();
     await Promise.all([this.proxy.stop(), this.client.close()]);
     this.monitor.close();
+  }
+
+  private stopProbing(): void {
+    this.isStopped = true;
+    clearTimeout(this.timer);
+    this.unwatch();
   }
 
   private async probe(): Promise<void> {

@@ -160,7 +160,7 @@ export function guardedClient(
   splitWatches(connection);
   allowManyWatchers(connection.watcherManager);
   reportRefusals(connection, STATES, refused);
-  takeServersFrom(list, connection);
+  const cancelPause = takeServersFrom(list, connection);
   const dialler = new ServerDialler(access, serversOf(servers).length, distrusted);
   const stopDialling = dialWith(dialler, connection, STATES, dialled);
   const acl =
@@ -184,19 +184,22 @@ export function guardedClient(
     reconnect: () => connection.socket?.destroy(),
     abandon: () => {
       stopDialling();
+      cancelPause();
       connection.socket?.destroy();
     },
   };
 }
 
-/** Like the library, pauses after each round of failures. */
-function takeServersFrom(list: ServerList, connection: ConnectionManager): void {
+/** Like the library, pauses after each round of failures. @returns a function that cancels the pause. */
+function takeServersFrom(list: ServerList, connection: ConnectionManager): () => void {
+  let pause: NodeJS.Timeout | undefined;
   connection.findNextServer = (found) => {
     const [server] = serversOf(list.next()) as [Server];
     if (connection.serverAttempts++ < list.addresses.length) return process.nextTick(found, server);
     connection.serverAttempts = 1;
-    setTimeout(found, randomInt(spinDelayMs), server);
+    pause = setTimeout(found, randomInt(spinDelayMs), server);
   };
+  return () => clearTimeout(pause);
 }
 
 /** Replaces the library's `connect`, which knows only plain TCP. @returns a function that ends all further attempts. */

@@ -1,0 +1,52 @@
+import { inspect } from "node:util";
+import { LogError } from "../../core/base/errors.ts";
+import type { Application } from "../../core/commitlog/application.ts";
+import { checkedObject, checkKeys } from "../client/client-input.ts";
+import type { TestClusterOptions, TestService } from "./start-cluster.ts";
+
+export interface ClusterPlan {
+  /** With those that the chosen ones include. */
+  readonly services: ReadonlySet<TestService>;
+  readonly nodes: number;
+  readonly application: (() => Application) | undefined;
+  readonly logLevel: string;
+}
+
+const included: { readonly [service in TestService]: readonly TestService[] } = {
+  log: [],
+  metadata: [],
+  streams: ["metadata"],
+  brokers: [],
+  "broker-proxy": ["brokers"],
+};
+
+function wrong(what: string, value: unknown, allowed: string): LogError {
+  return new LogError("bad-configuration", `${what} is ${inspect(value)}; allowed: ${allowed}`);
+}
+
+/** @throws LogError bad-configuration. */
+export function checkedChoice<T>(what: string, value: T, choices: readonly T[]): T {
+  if (choices.includes(value)) return value;
+  throw wrong(what, value, choices.join(", "));
+}
+
+/** @throws LogError bad-configuration. */
+export function checkedClusterOptions(options: TestClusterOptions): ClusterPlan {
+  checkKeys(checkedObject("options", options), ["services", "nodes", "application", "logLevel"]);
+  const { services = ["log"], nodes = 1, application, logLevel = "silent" } = options;
+  const names = Object.keys(included);
+  if (!Array.isArray(services) || services.length === 0)
+    throw wrong("services", services, `an array with some of ${names.join(", ")}`);
+  for (const service of services) checkedChoice("a service", service, names);
+  // A class is a function too, but cannot be called.
+  if (application !== undefined && (typeof application !== "function" || /^class\b/.test(`${application}`)))
+    throw wrong("application", application, "a function that creates the program, such as () => new Store()");
+  if (application !== undefined && !services.includes("log"))
+    throw new LogError("bad-configuration", 'application runs on the log: add "log" to services');
+  return {
+    services: new Set(services.flatMap((service: TestService) => [service, ...included[service]])),
+    nodes: checkedChoice("nodes", nodes, [1, 3]),
+    application,
+    logLevel: checkedChoice("logLevel", logLevel, ["silent", "error", "warn", "info", "debug"]),
+  };
+}
