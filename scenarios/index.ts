@@ -19,6 +19,7 @@ import { clock } from "./clock.ts";
 import { corruptSnapshot } from "./corrupt-snapshot.ts";
 import { diskError } from "./disk-error.ts";
 import { diskFull } from "./disk-full.ts";
+import { events } from "./events.ts";
 import { failover } from "./failover.ts";
 import { growAndMove } from "./grow-and-move.ts";
 import { growAndMoveLog } from "./grow-and-move-log.ts";
@@ -104,6 +105,7 @@ export const scenarios: readonly Scenario[] = [
   unequalMembers,
   store,
   program,
+  events,
   metadata,
   metadataObservers,
   growAndMove,

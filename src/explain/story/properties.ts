@@ -52,6 +52,24 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "An acknowledged write is stored, a refused one is not, and none is stored twice.",
   },
+  "event-versions": {
+    subject: "service",
+    sentence:
+      "The versions of a stream have no gaps or duplicates, and a commit follows its expected version.",
+  },
+  "events-once": {
+    subject: "service",
+    sentence:
+      "An acknowledged append of events is stored once and stays readable, and a refused one is not stored.",
+  },
+  "projection-equals-state": {
+    subject: "service",
+    sentence: "A projection of the log has exactly the commands that the program has applied.",
+  },
+  "linearizable-queries": {
+    subject: "service",
+    sentence: "A query sees everything that any client had seen before it began.",
+  },
   "write-order": {
     subject: "service",
     sentence: "The acknowledged writes of a client are stored in the order of its calls.",

@@ -1,7 +1,7 @@
 import type { GroupId } from "../../../core/base/brand.ts";
 import { kibibyte, millisecond } from "../../../core/base/units.ts";
 import type { Application } from "../../../core/commitlog/application.ts";
-import { defaultLimits, type NodeLimits } from "../../../core/node/config.ts";
+import { defaultLimits, type GroupConfig, type NodeLimits } from "../../../core/node/config.ts";
 import { Node } from "../../../core/node/node.ts";
 import type { NodePorts } from "../../../core/node/ports.ts";
 import type { Retention } from "../../../core/node/snapshot/retention.ts";
@@ -66,6 +66,10 @@ function simulatedRetention(bytesMax: number): Retention {
   return { bytesMax, snapshotBytes: Math.ceil(bytesMax / 4), interval: 100 * millisecond };
 }
 
+function programConfig(application: Application): Pick<GroupConfig, "application" | "comparesPrograms"> {
+  return { application, comparesPrograms: application.programName !== undefined };
+}
+
 /**
  * Core's node on simulated ports, with small limits.
  * @param createProgram creates the state machine for each of its groups. Default: none.
@@ -99,7 +103,7 @@ export function coreNode(
         forceBootstrap: false,
         ...spec.writers,
         ...(spec.joins && { join: true }),
-        ...(createProgram !== undefined && { application: createProgram(group) }),
+        ...(createProgram !== undefined && programConfig(createProgram(group))),
         ...(keepBytes > 0 && { keeping: simulatedRetention(keepBytes) }),
         ...(spec.retention !== undefined && { keeping: spec.retention }),
       })),
