@@ -1105,8 +1105,8 @@ type LedgerFaultCode = "no-such-ledger"
  | "cancelled" | "client-closed";
 
 interface LedgerRange extends CallOptions {
-  readonly from?: number;
-  readonly after?: number | undefined;
+  readonly from?: number | "start" | "last" | "end" | undefined;
+  readonly after?: number | null | undefined;
   readonly to?: number;
   readonly follow?: boolean;
   readonly timeoutMs?: number;
@@ -1709,7 +1709,7 @@ interface ReadStreamOptions extends CallOptions {
   readonly from?: "start" | "last" | "end" | StreamPosition | {
     readonly txid: bigint;
   } | undefined;
-  readonly after?: StreamPosition | undefined;
+  readonly after?: StreamPosition | null | undefined;
   readonly follow?: boolean;
   readonly recover?: boolean;
   readonly timeoutMs?: number;
@@ -2368,7 +2368,9 @@ interface TailEnd {
   readonly next: number;
 }
 
-type TailEventsOptions = Omit<TailOptions, "outcomes">;
+interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "from"> {
+  readonly from?: number | "start" | "end" | undefined;
+}
 
 interface TailOperation extends Call {
   readonly kind: "tail";
@@ -2381,11 +2383,11 @@ interface TailOperation extends Call {
 }
 
 interface TailOptions {
-  readonly from?: number;
+  readonly from?: number | "start" | "last" | "end" | undefined;
   readonly after?: number | {
     readonly index: number;
     readonly term: number;
-  } | undefined;
+  } | null | undefined;
   readonly follow?: boolean;
   readonly outcomes?: boolean;
   readonly timeoutMs?: number;

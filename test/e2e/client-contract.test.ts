@@ -211,6 +211,22 @@ describe("e2e: the three clients", function () {
       );
     });
 
+    it("says why an append waits: its namespace is missing, or its bookies are down", async () => {
+      const messageOf = (call: Promise<unknown>) => call.then(String, ({ message }) => message);
+      await using lost = new StreamClient({
+        namespace: `${servers.namespace.replace(/(:\d+)\/.*/, "$1")}/missing`,
+      });
+      expect(await messageOf(lost.append("s", "x", { timeoutMs: 2_000 }))).to.match(
+        /waiting for a write proxy of stream s: .*no bookkeeper is bound to \S+missing: see quorumlog namespace create/,
+      );
+      await client.create("stranded");
+      await client.append("stranded", "x");
+      await servers.bookie.stop("SIGKILL");
+      const message = await messageOf(client.append("stranded", "y", { timeoutMs: 2_000 }));
+      await servers.bookie.start();
+      expect(message).to.match(/waiting for a write proxy of stream stranded: .*bookie/);
+    });
+
     it("truncates completed segments only, and returns how far it got", async () => {
       await client.create("truncated");
       await client.append("truncated", "a");

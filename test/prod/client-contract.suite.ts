@@ -88,6 +88,49 @@ export function clientContract(name: string, subject: Subject): void {
       expect(await texts(session.tail({ after: last, follow: false }))).to.deep.equal([]);
     });
 
+    it("starts a tail at the start, the last entry or the end, and takes `after: null` as no position", async () => {
+      await session.append("last");
+      const all = await texts(session.tail({ follow: false }));
+      for (const options of [{ from: "start" }, { after: null }])
+        expect(await texts(session.tail({ ...options, follow: false }))).to.deep.equal(all);
+      // A stream counts only the records that its writer has confirmed.
+      while ((await texts(session.tail({ from: "last", follow: false }))).length > 1);
+      expect(await texts(session.tail({ from: "last", follow: false }))).to.deep.equal(["last"]);
+      expect(await texts(session.tail({ from: "end", after: null, follow: false }))).to.deep.equal([]);
+      const tail = session.tail({ from: "end", timeoutMs: 1 });
+      let first: string | undefined;
+      void tail.next().then(({ value }) => (first = text(value.data)));
+      while (first === undefined) await session.append("new");
+      expect(first).to.equal("new");
+      await tail.return(undefined);
+    });
+
+    it("refuses a condition instead of storing the entry, and offers only the options of the call", async () => {
+      for (const name of [
+        "expectedVersion",
+        "expected_revision",
+        "expect",
+        "idempotencyKey",
+        "msgID",
+        "ifMatch",
+      ]) {
+        const { code, message } = await session.append("x", { [name]: 0 }).catch((error) => error);
+        expect(code, name).to.equal(codes.badArgument);
+        expect(message).to.match(/use EventClient.* Available: (txid, |entryId, )?timeoutMs, signal\.$/);
+      }
+      expect(await stored()).to.deep.equal([]);
+      const { message } = await (async () => session.tail({ start: 1 }).next())().catch((error) => error);
+      expect(message)
+        .to.match(/Available: from, after, .*follow/)
+        .and.not.contain("linearizable");
+    });
+
+    it("names the server that an append was waiting for", async () => {
+      subject.suspend();
+      const { message } = await session.append("x", { timeoutMs: 100 }).catch((error) => error);
+      expect(message).to.match(/(waiting for|from) .*[\w.]+:\d+/);
+    });
+
     it("delivers an entry that was just acknowledged with `follow: false`", async () => {
       let after = start;
       for (let round = 0; round < 10; round++) {

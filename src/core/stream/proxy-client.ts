@@ -54,6 +54,8 @@ const idleRoutesMax = 100_000;
  * proxies deduplicate.
  */
 export class ProxyClient {
+  /** Why the list of proxies is empty, if the caller knows. `setProxies` clears it. */
+  whyNoProxies: string | undefined;
   private readonly clock: Clock;
   private readonly network: ProxyNetwork;
   private readonly limits: ProxyClientLimits;
@@ -94,6 +96,7 @@ export class ProxyClient {
   /** Sets the current list of proxies, each as `host:port`, and the namespace that they must serve. */
   setProxies(proxies: readonly string[], namespaceId?: string): void {
     this.namespaceId = namespaceId;
+    this.whyNoProxies = undefined;
     this.proxies.addresses = proxies;
     for (const route of this.active) this.pump(route);
   }
@@ -503,14 +506,24 @@ export class ProxyClient {
   whyWaiting(stream: string): string | undefined {
     const route = this.routes.get(stream);
     if (route === undefined || !route.hasPending) return undefined;
-    if (this.proxies.addresses.length === 0) return "no proxy is available";
-    return route.reason === "" ? "no proxy has responded" : route.reason.slice(": ".length);
+    if (!this.hasProxies) return this.noProxies;
+    if (route.reason !== "") return route.reason.slice(": ".length);
+    const { link } = route;
+    if (link === undefined) return "no proxy has responded";
+    const isAlive = link.isOpen && link.silentSweeps <= silentSweeps.ping;
+    return `${link.address} ${isAlive ? "has not acknowledged the record: check that proxy and its bookies" : "does not respond"}`;
+  }
+
+  get hasProxies(): boolean {
+    return this.proxies.addresses.length > 0;
+  }
+
+  private get noProxies(): string {
+    return `no proxy is available${this.whyNoProxies === undefined ? "" : `: ${this.whyNoProxies}`}`;
   }
 
   private whyNotAccepted({ reason }: Route): string {
-    return this.proxies.addresses.length === 0
-      ? "no proxy is available"
-      : `no proxy accepted the record in time${reason}`;
+    return this.hasProxies ? `no proxy accepted the record in time${reason}` : this.noProxies;
   }
 
   /** Fails records in flight with `outcome-unknown`, and unsent ones with `closed`. */

@@ -1,6 +1,7 @@
 import { type Task, wait } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
+import type { Fault } from "../io/faults.ts";
 import { isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
 import { createParents } from "../io/parents.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
@@ -79,11 +80,16 @@ export class ProxyMembers {
   private readonly path: string;
   private readonly changed: MembersChanged;
 
-  /** @param path the parent znode of the proxies. @param changed receives all addresses after each change. */
+  /**
+   * @param path the parent znode of the proxies.
+   * @param changed receives all addresses after each change.
+   * @param failed receives why they could not be read.
+   */
   constructor(
     { clock, metadata }: { readonly clock: Clock; readonly metadata: Metadata },
     path: string,
     changed: MembersChanged,
+    failed?: (fault: Fault) => void,
   ) {
     this.metadata = metadata;
     this.path = path;
@@ -93,8 +99,11 @@ export class ProxyMembers {
       {
         name: "proxy-discovery",
         round: () => this.refresh(),
-        // If the znode is missing or no server is reachable, no watch was set, so poll.
-        next: ({ fault }) => fault && retryTime,
+        next: ({ fault }) => {
+          if (fault !== undefined) failed?.(fault);
+          // If the znode is missing or no server is reachable, no watch was set, so poll.
+          return fault && retryTime;
+        },
       },
     );
     this.task.run();

@@ -145,7 +145,7 @@ export class BrokerServer {
       notReady: () => this.notReady(),
     });
     const { clock, contained, metrics, monitor } = this.raft;
-    this.acl = settings.acl && new WatchedAcl(settings.acl);
+    this.acl = settings.acl && new WatchedAcl(settings.acl, logger);
     this.acl?.defineMetrics(metrics.registry);
     this.service = new BrokerService({
       access: this.acl?.control,

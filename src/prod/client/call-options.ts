@@ -1,7 +1,13 @@
-import { LogError } from "../../core/base/errors.ts";
 import { editDistance, suggestion } from "../base/suggest.ts";
 import type { CallLimits } from "./calls.ts";
-import { checkedAbortSignal, checkedObject, checkedTimeoutMs, checkKeys } from "./client-input.ts";
+import {
+  checkedAbortSignal,
+  checkedObject,
+  checkedTimeoutMs,
+  checkKeys,
+  isWriteCondition,
+  unknownOption,
+} from "./client-input.ts";
 import type { CallOptions } from "./client-options.ts";
 
 /** The options that one method takes. */
@@ -10,7 +16,8 @@ export interface OptionRules {
   readonly names: readonly string[];
   /**
    * Set for methods whose released versions ignored unknown options. They still do, with a warning, except
-   * for misspellings and variants of the names listed here: ignoring those would give a wrong result.
+   * for conditions of a write, and for misspellings and variants of the names listed here: ignoring those would
+   * give a wrong result.
    */
   readonly decisive?: readonly string[];
 }
@@ -52,8 +59,8 @@ export function checkedLimits(
 
 function tolerate(name: string, known: readonly string[], decisive: readonly string[]): void {
   const shown = JSON.stringify(name.slice(0, 80));
-  if (decisive.some((option) => resembles(name, option)))
-    throw new LogError("bad-configuration", `unknown option ${shown}.${suggestion(name, known)}`);
+  if (isWriteCondition(name) || decisive.some((option) => resembles(name, option)))
+    throw unknownOption(name, known);
   if (warned.has(name) || warned.size >= warningsMax) return;
   warned.add(name);
   process.emitWarning(`quorumlog ignores the unknown option ${shown}.${suggestion(name, known)}`, {

@@ -14,15 +14,20 @@ export function checkedIndex(index: number): number {
   throw new LogError("index-out-of-range", `not an index: ${shown(index)} (allowed: a whole number from 0)`);
 }
 
+/** The starts of a tail that every client accepts besides its own positions. */
+export function isNamedStart(from: unknown): from is "start" | "last" | "end" {
+  return from === "start" || from === "last" || from === "end";
+}
+
 /** The entry after which a tail resumes. @throws LogError index-out-of-range. */
 export function checkedAfter(
-  position: number | { readonly index: number; readonly term: number } | undefined,
+  position: number | { readonly index: number; readonly term: number } | null | undefined,
 ): {
   readonly after?: number;
   readonly afterTerm?: number;
 } {
-  if (position === undefined) return {};
-  if (typeof position !== "object" || position === null) return { after: checkedIndex(position) };
+  if (position === undefined || position === null) return {};
+  if (typeof position !== "object") return { after: checkedIndex(position) };
   const { index, term } = position;
   if (Number.isSafeInteger(term) && term >= 0) return { after: checkedIndex(index), afterTerm: term };
   throw new LogError("index-out-of-range", `not a term: ${shown(term)} (allowed: a whole number from 0)`);
@@ -165,11 +170,30 @@ export function checkedObject<T extends object>(what: string, value: T): T {
   throw new LogError("bad-configuration", `${what} is ${kindOf(value)}; allowed: an object`);
 }
 
-/** @throws LogError bad-configuration for an unknown key, which would otherwise be ignored silently. */
-export function checkKeys(value: object, known: readonly string[]): void {
-  const unknown = Object.keys(value).find((key) => !known.includes(key));
-  if (unknown === undefined) return;
-  throw new LogError("bad-configuration", `unknown option ${shown(unknown)}.${suggestion(unknown, known)}`);
+/**
+ * @param ignored names that are accepted, but not offered.
+ * @throws LogError bad-configuration for an unknown key, which would otherwise be ignored silently.
+ */
+export function checkKeys(value: object, known: readonly string[], ignored: readonly string[] = []): void {
+  const unknown = Object.keys(value).find((key) => !known.includes(key) && !ignored.includes(key));
+  if (unknown !== undefined) throw unknownOption(unknown, known);
+}
+
+/** Whether other systems' clients use an option like this to make a write conditional, or to deduplicate it. */
+export function isWriteCondition(name: string): boolean {
+  const condition = /expect|idempoten|dedup|revision|version$|^if(none)?match$|^(msg|message|job)id$/i;
+  return condition.test(name.replace(/[_-]/g, ""));
+}
+
+export function unknownOption(name: string, known: readonly string[]): LogError {
+  const advice =
+    isWriteCondition(name) && !known.some(isWriteCondition)
+      ? " This call cannot check a version or deduplicate by a key: use EventClient.append with expectedVersion."
+      : "";
+  return new LogError(
+    "bad-configuration",
+    `unknown option ${shown(name)}.${advice}${suggestion(name, known)}`,
+  );
 }
 
 /** @throws LogError bad-configuration. */
@@ -178,18 +202,19 @@ export function checkedText(what: string, value: string): string {
   throw new LogError("bad-configuration", `${what} is ${kindOf(value)}; allowed: a string`);
 }
 
-/** The options of all calls of a `LogClient`. */
-const callOptionNames = ["timeoutMs", "signal", "linearizable", "from", "follow"];
+/** Released versions accepted these in every call of a `LogClient`, so programs may share one object of options. */
+const sharedOptionNames = ["linearizable", "from", "follow"];
 
-/** Checks the option names of a `LogClient` call. @throws LogError bad-configuration. */
+/**
+ * Checks the option names of a `LogClient` call.
+ * @param names its options besides `timeoutMs` and `signal`.
+ * @throws LogError bad-configuration.
+ */
 export function checkedSignal(
   options: { readonly signal?: AbortSignal },
-  otherNames: readonly string[] = [],
+  names: readonly string[] = [],
 ): AbortSignal | undefined {
-  checkKeys(
-    checkedObject("options", options),
-    otherNames.length === 0 ? callOptionNames : [...callOptionNames, ...otherNames],
-  );
+  checkKeys(checkedObject("options", options), [...names, "timeoutMs", "signal"], sharedOptionNames);
   return checkedAbortSignal(options.signal);
 }
 

@@ -76,13 +76,13 @@ export interface QueryOptions extends CallOptions {
 
 /** The options of `LogClient.tail`. */
 export interface TailOptions {
-  /** The first index. By default that of the first retained entry. */
-  readonly from?: number;
+  /** The first index, or the first retained entry, the last entry, or after that. By default "start". */
+  readonly from?: number | "start" | "last" | "end" | undefined;
   /**
    * Start after this entry, which must exist. With its term, the tail also fails if a restore has replaced the entry.
-   * Not together with `from`.
+   * Not together with `from`, unless it is null, which means that no position was saved.
    */
-  readonly after?: number | { readonly index: number; readonly term: number } | undefined;
+  readonly after?: number | { readonly index: number; readonly term: number } | null | undefined;
   /** With false, the tail ends after the entries that were committed when it began. By default true. */
   readonly follow?: boolean;
   /** With true, each entry has `refused`. The log must run a program. By default false. */

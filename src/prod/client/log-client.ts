@@ -43,6 +43,7 @@ import {
   checkKeys,
   copyOptions,
   EntryCopies,
+  isNamedStart,
 } from "./client-input.ts";
 import {
   type Appended,
@@ -182,7 +183,7 @@ export class LogClient {
 
   /** @throws LogError index-out-of-range, internal-entry, timeout, ... */
   async get(index: number, given: GetOptions = {}): Promise<LogEntry> {
-    checkedSignal(given, ["outcomes"]);
+    checkedSignal(given, ["linearizable", "outcomes"]);
     const { outcomes = false, ...options } = given;
     const read = {
       timeout: this.micros(options),
@@ -253,9 +254,10 @@ export class LogClient {
    * or if it would delete earlier entries that still exist.
    * @returns the index of the first retained entry.
    */
-  acceptLoss(last: number, options: CallOptions & { readonly force?: boolean } = {}): Promise<number> {
+  async acceptLoss(last: number, options: CallOptions & { readonly force?: boolean } = {}): Promise<number> {
+    checkedSignal(options, ["force"]);
     const { force, ...callOptions } = options;
-    return this.call(callOptions, (done, started) => {
+    return await this.call(callOptions, (done, started) => {
       started(
         this.client.acceptLoss(
           checkedIndex(last),
@@ -347,21 +349,20 @@ export class LogClient {
     end: AbortSignal,
     given: TailOptions,
   ): AsyncGenerator<LogEntry, void, undefined> {
-    const signal = checkedSignal(given, ["after", "outcomes"]);
-    const { after: position, outcomes = false, ...others } = given;
+    const signal = checkedSignal(given, ["from", "after", "follow", "outcomes"]);
+    const { after: position, from: start, follow: follows, outcomes = false, ...options } = given;
     const { after, afterTerm } = checkedAfter(position);
-    if (after !== undefined && others.from !== undefined)
+    if (after !== undefined && start !== undefined)
       throw new LogError("bad-configuration", "pass either from or after, not both");
-    const options = after === undefined ? others : { ...others, from: after + 1 };
-    const { from = 0 } = options;
-    if (typeof from !== "number") checkedIndex(from);
-    const follow = checkedSwitch(options.follow ?? true, "follow");
+    const follow = checkedSwitch(follows ?? true, "follow");
     checkedSwitch(outcomes, "outcomes");
+    const first = after === undefined ? await this.firstIndex(start, follow, options, end) : after + 1;
+    const from = first === "first" ? 0 : first;
+    if (end.aborted) return;
     const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options, after);
     if (from > last || end.aborted) return;
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
-    const first = options.from === undefined ? "first" : checkedIndex(from);
     const open = (events: TailEvents): TailHandle =>
       this.client.tail(first, { resumes: after !== undefined, afterTerm, outcomes }, events);
     const iterator = new TailIterator(open, { signal, last, idleMsMax });
@@ -381,13 +382,43 @@ export class LogClient {
     }
   }
 
+  /** Where a tail starts. Like the tail itself, the search has no timeout if it follows, and stops at `end`. */
+  private async firstIndex(
+    start: TailOptions["from"] = "start",
+    follow: boolean,
+    options: CallOptions,
+    end: AbortSignal,
+  ): Promise<number | "first"> {
+    if (!isNamedStart(start)) return checkedIndex(start);
+    if (start === "start") return "first";
+    const search = new AbortController();
+    const stop = (): void => search.abort(options.signal?.reason);
+    const limits = {
+      ...options,
+      signal: search.signal,
+      ...(follow && { timeoutMs: Number.POSITIVE_INFINITY }),
+    };
+    for (const signal of [end, options.signal]) addAbortListener(signal, stop);
+    if (options.signal?.aborted === true) stop();
+    try {
+      if (start === "end") return (await this.readIndex(limits)) + 1;
+      const last = await this.lastClientIndex(0, limits, undefined);
+      return last < 0 ? "first" : last;
+    } catch (error) {
+      if (end.aborted) return "first";
+      throw error;
+    } finally {
+      removeAbortListener(options.signal, stop);
+    }
+  }
+
   /**
    * The index of the newest committed client entry, or an index before `from`. A tail receives only client
    * entries, so it would wait forever for a trailing internal entry such as a no-op or a session.
    */
   private async lastClientIndex(
     from: number,
-    options: TailOptions,
+    options: CallOptions,
     after: number | undefined,
   ): Promise<number> {
     let last = await this.readIndex(options);

@@ -83,6 +83,8 @@ export class Reachability {
    * @param node the target of a call that only this node can serve.
    */
   explain(error: LogError, since: Micros, node?: string): LogError {
+    if (error.code === "outcome-unknown" && isUnexplainedTimeout(error.cause))
+      return new LogError(error.code, this.withAwaited(error, since, node), { cause: error.cause });
     if (error.code !== "timeout") return error;
     const peers = this.peersOf();
     const targetPeer = peers.find((peer) => peer.node === node);
@@ -103,7 +105,20 @@ export class Reachability {
       return new LogError("timeout", text, { cause: new LogError("no-quorum", who) });
     }
     const { cause } = error;
+    if (cause === undefined) return new LogError("timeout", this.withAwaited(error, since, node));
     const blamesUnavailable = cause instanceof LogError && cause.code === "unavailable";
     return blamesUnavailable && silent.length < length ? new LogError("timeout", error.message) : error;
   }
+
+  /** Adds the nodes that have not responded during the call; or all, if they have. */
+  private withAwaited({ message }: LogError, since: Micros, node: string | undefined): string {
+    const asked = this.peersOf().filter((peer) => node === undefined || peer.node === node);
+    const unheard = asked.filter(({ address }) => this.of(address).heardAt < since);
+    const addresses = (unheard.length > 0 ? unheard : asked).map(({ address }) => address);
+    return `${message} from the log at ${addresses.join(", ")}`;
+  }
+}
+
+function isUnexplainedTimeout(error: unknown): boolean {
+  return error instanceof LogError && error.code === "timeout" && error.cause === undefined;
 }

@@ -86,7 +86,8 @@ export class TailIterator {
       idleMsMax === undefined
         ? undefined
         : setTimeout(
-            () => this.fail(new LogError("timeout", `no entries arrived within ${idleMsMax} ms`)),
+            () =>
+              this.fail(new LogError("timeout", `no entries arrived from the log within ${idleMsMax} ms`)),
             idleMsMax,
           );
     await new Promise<void>((resolve) => {

@@ -18,7 +18,12 @@ import { promisedTask } from "../base/promised.ts";
 import { checkedLimits } from "../client/call-options.ts";
 import type { CallLimits } from "../client/calls.ts";
 import { checkedObject, checkKeys, copyOptions } from "../client/client-input.ts";
-import { type CallOptions, defaultTimeoutMs, optionNames } from "../client/client-options.ts";
+import {
+  type CallOptions,
+  defaultTimeoutMs,
+  optionNames,
+  type TailOptions,
+} from "../client/client-options.ts";
 import { LogClient } from "../client/log-client.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
 import type {
@@ -107,7 +112,10 @@ export class EventClient<Event = unknown> {
     );
     // A tail that follows the log waits for the servers without limit.
     const limits = { signal: end.signal, timeoutMs: options.follow === false ? timeoutMs : undefined };
-    const filter = new CommitFilter((options.from ?? options.after ?? undefined) === undefined);
+    // The log's last entry may be a refused append.
+    if ((options as TailOptions).from === "last")
+      throw new LogError("bad-configuration", 'from is "last"; allowed: an index, "start" or "end"');
+    const filter = new CommitFilter((options.from ?? options.after ?? "start") === "start");
     const abort = (): void => end.abort(signal?.reason);
     if (signal?.aborted === true) abort();
     addAbortListener(signal, abort);

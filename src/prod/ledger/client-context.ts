@@ -1,3 +1,4 @@
+import type { LedgerReader } from "../../core/ledger/client/ledger-reader.ts";
 import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import { denialOf } from "../../core/ledger/denial.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
@@ -12,8 +13,20 @@ export interface ClientContext {
   readonly calls: Calls;
   readonly limits: LedgerClientLimits;
   readonly isClosed: () => boolean;
+  /** See `ZookeeperMetadata.awaited`. */
+  readonly awaitedMetadata: () => string | undefined;
   /** Checks a call's options. @throws LedgerFault bad-arguments. */
   readonly callLimits: (options: CallOptions | undefined, rules: OptionRules) => CallLimits;
+}
+
+/** What a call of a handle that times out was waiting for. */
+export function awaitedBookies(
+  context: ClientContext,
+  { ledgerId, metadata }: Pick<LedgerReader, "ledgerId" | "metadata">,
+): string {
+  const bookies = `the bookies of ledger ${ledgerId} (${metadata.fragments.at(-1)?.bookies.join(", ")})`;
+  const servers = context.awaitedMetadata();
+  return servers === undefined ? bookies : `${bookies}, or for ${servers}`;
 }
 
 /**

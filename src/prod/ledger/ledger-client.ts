@@ -71,6 +71,7 @@ export class LedgerClient {
       ),
       limits: this.ledgers.limits,
       isClosed: () => this.isClosed,
+      awaitedMetadata: () => this.metadata.awaited,
       callLimits: (given, rules) => argument(() => checkedLimits(given, rules, timeoutMs)),
     };
     this.metadata.retryWindow = () => this.context.calls.retryWindow();
@@ -103,6 +104,8 @@ export class LedgerClient {
     const limits = this.context.callLimits(options, { names: openOptionNames });
     const checked = checkedOpen(options);
     const reader = await this.call<LedgerReader>(limits, (done, call) => {
+      call.waitingFor = () =>
+        this.metadata.awaited ?? `the metadata servers at ${this.servers} or the bookies of ledger ${id}`;
       if (checked.recover)
         call.abandon = () => `ledger ${id} may have been fenced, and opening it again is safe`;
       this.ledgers.open(id, checked, done);
@@ -137,7 +140,7 @@ export class LedgerClient {
 
   private call<T>(limits: CallLimits, start: (done: Done<T>, call: RunningCall) => void): Promise<T> {
     return this.context.calls.runAfter<void, T>(
-      limits,
+      { ...limits, waitingFor: () => this.metadata.awaited ?? `the metadata servers at ${this.servers}` },
       () => (this.isClosed ? Promise.resolve() : this.connected()),
       (_, done, call) => start((error, value) => done(error && faultFor(this.context, error), value), call),
     );

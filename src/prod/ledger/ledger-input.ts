@@ -4,7 +4,7 @@ import type { CreateLedger, OpenLedger } from "../../core/ledger/client/ledgers.
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
 import type { DigestType } from "../../core/ledger/protocol/digest.ts";
-import { checkedObject, checkedSwitch, shown } from "../client/client-input.ts";
+import { checkedObject, checkedSwitch, isNamedStart, shown } from "../client/client-input.ts";
 import type { CreateLedgerOptions, LedgerRange, OpenLedgerOptions } from "./ledger-options.ts";
 
 // Untyped programs also call the library, so arguments are validated and bad ones raise an error with a code.
@@ -37,12 +37,18 @@ export function checkedEntryId(id: number, what = "the entry id"): number {
   throw refused(what, id, "a whole number from 0");
 }
 
-export function checkedRange(range: LedgerRange, followsByDefault: boolean): EntryStreamOptions {
-  const { from = 0, after, to = Number.POSITIVE_INFINITY } = range;
+export type CheckedRange = Omit<EntryStreamOptions, "from"> & {
+  readonly from: NonNullable<LedgerRange["from"]>;
+};
+
+export function checkedRange(range: LedgerRange, followsByDefault: boolean): CheckedRange {
+  const { from = 0, to = Number.POSITIVE_INFINITY } = range;
+  const after = range.after ?? undefined;
+  const first = isNamedStart(from) ? from : checkedEntryId(from, "from");
   if (after !== undefined && range.from !== undefined)
     throw new LedgerFault("bad-arguments", "pass either from or after, not both");
   return {
-    from: after === undefined ? checkedEntryId(from, "from") : checkedEntryId(after, "after") + 1,
+    from: after === undefined ? first : checkedEntryId(after, "after") + 1,
     to: to === Number.POSITIVE_INFINITY ? to : checkedEntryId(to, "to"),
     follow: argument(() => checkedSwitch(range.follow ?? followsByDefault, "follow")),
   };

@@ -94,10 +94,10 @@ export interface AppendEntryOptions extends CallOptions {
 
 /** The entries that `read` and `tail` of a ledger yield. Both ends are inclusive. */
 export interface LedgerRange extends CallOptions {
-  /** The first entry; by default 0. */
-  readonly from?: number;
-  /** Start with the entry that follows this one. Not together with `from`. */
-  readonly after?: number | undefined;
+  /** The first entry's id, or entry 0, the last add confirmed, or after that. By default "start". */
+  readonly from?: number | "start" | "last" | "end" | undefined;
+  /** Start with the entry that follows this one. Not together with `from`, unless it is null. */
+  readonly after?: number | null | undefined;
   /** The last entry; by default the ledger's last one. */
   readonly to?: number;
   /** Wait for new entries until the ledger is closed. By default true for `tail`, and false for `read`. */

@@ -7,8 +7,8 @@ import { tolerantCall } from "../client/call-options.ts";
 import type { CallLimits } from "../client/calls.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
-import { type ClientContext, faultFor } from "./client-context.ts";
-import { checkedEntryId, checkedRange } from "./ledger-input.ts";
+import { awaitedBookies, type ClientContext, faultFor } from "./client-context.ts";
+import { type CheckedRange, checkedEntryId, checkedRange } from "./ledger-input.ts";
 import { type LedgerEntry, type LedgerRange, rangeNames } from "./ledger-options.ts";
 
 function entryOf({ entryId, payload }: Entry): LedgerEntry {
@@ -100,23 +100,29 @@ export class ReadHandle {
   ): AsyncGenerator<LedgerEntry, void, undefined> {
     const { timeoutMs, signal } = this.context.callLimits(range, { names: rangeNames });
     const options = checkedRange(range, followsByDefault);
-    const stream = new EntryStream(this.reader, this.context.limits, options);
+    const left = new AbortController();
+    const limits = { timeoutMs: options.follow ? undefined : timeoutMs, signal };
+    return withPromptClose(this.entriesUntil(left.signal, options, limits), () => left.abort());
+  }
+
+  private async *entriesUntil(
+    left: AbortSignal,
+    range: CheckedRange,
+    limits: CallLimits,
+  ): AsyncGenerator<LedgerEntry, void, undefined> {
+    const { from, follow } = range;
+    if (!follow || from === "last" || from === "end") await this.updateWithin(limits);
+    if (left.aborted) return;
+    const last = this.lastAddConfirmed;
+    const first =
+      typeof from === "number" ? from : { start: 0, last: Math.max(last, 0), end: last + 1 }[from];
+    const stream = new EntryStream(this.reader, this.context.limits, { ...range, from: first });
     const end = (): void => {
       this.context.turns.enter();
       stream.end();
     };
-    const limits = { timeoutMs: options.follow ? undefined : timeoutMs, signal };
-    return withPromptClose(this.entriesOf(stream, options.follow, limits, end), end);
-  }
-
-  private async *entriesOf(
-    stream: EntryStream,
-    follow: boolean,
-    limits: CallLimits,
-    end: () => void,
-  ): AsyncGenerator<LedgerEntry, void, undefined> {
+    left.addEventListener("abort", end);
     try {
-      if (!follow) await this.updateWithin(limits);
       for (;;) {
         const entry = await this.call<Entry | undefined>(limits, (done) => stream.next(done));
         if (entry !== undefined) yield entryOf(entry);
@@ -129,8 +135,9 @@ export class ReadHandle {
   }
 
   private call<T>(limits: CallLimits, start: (done: Done<T>) => void): Promise<T> {
-    return this.context.calls.run<T>(limits, (done) =>
-      start((error, value) => done(error && faultFor(this.context, error), value)),
+    return this.context.calls.run<T>(
+      { ...limits, waitingFor: () => awaitedBookies(this.context, this.reader) },
+      (done) => start((error, value) => done(error && faultFor(this.context, error), value)),
     );
   }
 }

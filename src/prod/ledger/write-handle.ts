@@ -7,7 +7,7 @@ import { type OptionRules, plainCall, tolerantCall } from "../client/call-option
 import type { CallLimits } from "../client/calls.ts";
 import { checkedSource, copyOptions, EntryCopies } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
-import type { ClientContext } from "./client-context.ts";
+import { awaitedBookies, type ClientContext } from "./client-context.ts";
 import { argument, checkedEntryId } from "./ledger-input.ts";
 import type { AppendEntryOptions, LedgerEntry, LedgerRange } from "./ledger-options.ts";
 import { ReadHandle } from "./read-handle.ts";
@@ -21,6 +21,7 @@ export class WriteHandle {
   private readonly writer: LedgerWriter;
   private readonly context: ClientContext;
   private readonly copies = new EntryCopies();
+  private readonly waitingFor = (): string => awaitedBookies(this.context, this.writer);
 
   constructor(writer: LedgerWriter, context: ClientContext) {
     this.ledgerId = writer.ledgerId;
@@ -78,6 +79,7 @@ export class WriteHandle {
         entryId,
         limits.timeoutMs && limits.timeoutMs * millisecond,
       );
+      call.waitingFor = this.waitingFor;
       call.abandon = () =>
         this.writer.withdraw(waiting) ? undefined : "the entry may or may not be in the ledger";
     });
@@ -105,7 +107,7 @@ export class WriteHandle {
     return appendAll(
       argument(() => checkedSource(entries)),
       () => {
-        const limits = context.callLimits(given, plainCall);
+        const limits = { ...context.callLimits(given, plainCall), waitingFor: this.waitingFor };
         return {
           signal: limits.signal,
           bodyOf: (data) => argument(() => this.copies.of(data)),
@@ -120,6 +122,7 @@ export class WriteHandle {
   async force(options?: CallOptions): Promise<number> {
     const { calls, callLimits } = this.context;
     return await calls.run<number>(callLimits(options, tolerantCall), (done, call) => {
+      call.waitingFor = this.waitingFor;
       call.abandon = () => "the entries may or may not have been synced: call force again";
       this.writer.force(done);
     });
@@ -151,6 +154,7 @@ export class WriteHandle {
   async close(options?: CallOptions): Promise<number> {
     const { calls, callLimits } = this.context;
     return await calls.run<number>(callLimits(options, tolerantCall), (done, call) => {
+      call.waitingFor = this.waitingFor;
       call.abandon = () => "the ledger may have been closed: call close again";
       this.writer.close(done);
     });

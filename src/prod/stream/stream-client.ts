@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { LogError } from "../../core/base/errors.ts";
 import { type Done, runTask, type Task, wait } from "../../core/base/task.ts";
 import { millisecond } from "../../core/base/units.ts";
+import type { Fault } from "../../core/io/faults.ts";
 import { isMetadataFault } from "../../core/io/metadata.ts";
 import { denialOf } from "../../core/ledger/denial.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
@@ -107,11 +108,12 @@ export class StreamClient {
       { clock, random: new HostRandom() },
       new GrpcProxies(turns, access.tls && contextOf(access.tls)),
     );
-    this.calls = new Calls(clock, turns, ({ code, message, cause, isUncertain }) => {
-      const refusal = code === "timeout" ? this.cluster.metadata.refusal : undefined;
-      const explained = refusal === undefined ? message : `${message}: ${refusal.why}`;
-      return new StreamFault(isUncertain ? "outcome-unknown" : code, explained, cause);
-    });
+    this.calls = new Calls(
+      clock,
+      turns,
+      ({ code, message, cause, isUncertain }) =>
+        new StreamFault(isUncertain ? "outcome-unknown" : code, message, cause),
+    );
     this.cluster.metadata.retryWindow = () => this.calls.retryWindow();
   }
 
@@ -212,7 +214,7 @@ export class StreamClient {
     return appendAll(
       argument(() => checkedSource(records)),
       () => {
-        const limits = this.limits(given, plainCall);
+        const limits = { ...this.limits(given, plainCall), waitingFor: () => this.awaitedProxy(stream) };
         return {
           signal: limits.signal,
           bodyOf: (data) => this.payloadOf(data),
@@ -249,7 +251,27 @@ export class StreamClient {
       this.cluster,
       `${this.cluster.namespace}/${proxiesNode}`,
       (all, namespaceId) => this.proxies.setProxies(all, namespaceId),
+      (fault) => void this.explainNoProxies(fault),
     );
+  }
+
+  /** The namespace may yet be created, so appends keep waiting. */
+  private async explainNoProxies(fault: Fault): Promise<void> {
+    const { namespace } = this.cluster;
+    const none = `no write proxy has registered in namespace ${namespace}`;
+    this.proxies.whyNoProxies = isMetadataFault(fault, "no-node")
+      ? await this.opened().then(
+          () => none,
+          ({ message }: Error) => message,
+        )
+      : `the list of proxies cannot be read: ${(denialOf(fault) ?? fault).message}`;
+  }
+
+  private awaitedProxy(stream: string): string {
+    const { metadata } = this.cluster;
+    const why = this.proxies.whyWaiting(stream);
+    const proxy = `a write proxy of stream ${stream}${why === undefined ? "" : `: ${why}`}`;
+    return this.proxies.hasProxies ? proxy : (metadata.awaited ?? proxy);
   }
 
   private write(
@@ -267,6 +289,7 @@ export class StreamClient {
         done,
         limits.timeoutMs && limits.timeoutMs * millisecond,
       );
+      call.waitingFor = () => this.awaitedProxy(stream);
       call.abandon = () =>
         id === undefined || this.proxies.withdraw(stream, id)
           ? undefined
@@ -301,6 +324,7 @@ export class StreamClient {
       recover: argument(() => checkedSwitch(options.recover ?? true, "recover")),
       signal,
       timeoutMs: follow ? undefined : timeoutMs,
+      waitingFor: () => this.awaitedServers(stream),
     };
   }
 
@@ -378,6 +402,12 @@ export class StreamClient {
     return argument(() => checkedLimits(options, rules, this.timeoutMs));
   }
 
+  private awaitedServers(stream: string): string {
+    const { metadata, servers } = this.cluster;
+    const bookies = stream === "" ? "" : ` or the bookies of stream ${stream}`;
+    return metadata.awaited ?? `the metadata servers at ${servers}${bookies}`;
+  }
+
   private async opened(): Promise<StreamPorts> {
     if (this.isClosed) throw closedFault();
     this.ports ??= this.cluster.open().catch((error: Error) => {
@@ -411,7 +441,7 @@ export class StreamClient {
       }
     }
     return this.calls.runAfter<StreamPorts, T>(
-      limits,
+      { ...limits, waitingFor: () => this.awaitedServers(stream) },
       () => this.opened(),
       (ports, done, call) => {
         call.abandon = () => effect;

@@ -84,7 +84,7 @@ export function parseDlsn(text: string): Dlsn {
 
 /** Where a reader starts. @throws StreamFault bad-arguments. */
 export function checkedStart({ from, after }: ReadStreamOptions): ReadFrom {
-  if (after === undefined) return checkedFrom(from === undefined ? "start" : from);
+  if (after === undefined || after === null) return checkedFrom(from === undefined ? "start" : from);
   if (from !== undefined) throw new StreamFault("bad-arguments", "pass either from or after, not both");
   const last = checkedPosition("after", after);
   const ledgerId = typeof after === "string" ? ledgerSuffix.exec(after)?.[1] : undefined;

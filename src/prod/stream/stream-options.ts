@@ -39,8 +39,8 @@ export interface ReadStreamOptions extends CallOptions {
    * id. Default: "start".
    */
   readonly from?: "start" | "last" | "end" | StreamPosition | { readonly txid: bigint } | undefined;
-  /** Start with the record that follows this position. Not together with `from`. */
-  readonly after?: StreamPosition | undefined;
+  /** Start with the record that follows this position. Not together with `from`, unless it is null. */
+  readonly after?: StreamPosition | null | undefined;
   /** With false, the loop ends after the records that were acknowledged when it began. Default: true. */
   readonly follow?: boolean;
   /**

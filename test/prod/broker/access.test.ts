@@ -109,6 +109,7 @@ describe("access control of brokers", () => {
     const allowed = (line: string) => {
       const { control } = new WatchedAcl(
         loadGrpcProxySettings(write(`aclEnable=true\n${line}`, "proxy.conf"), {}).acl,
+        { warn: () => undefined },
       );
       return ["root", "app"].filter(
         (name) => !control.authenticate(signed(name), "10.9.9.9")([publish("other")]),
@@ -116,6 +117,24 @@ describe("access control of brokers", () => {
     };
     expect(allowed("")).to.deep.equal([]);
     expect(allowed("aclAdminUnrestricted=true")).to.deep.equal(["root"]);
+  });
+
+  it("logs the first denial of each address, without any key that may be a secret", () => {
+    write(accounts);
+    const lines: string[] = [];
+    const { control } = new WatchedAcl(loadGrpcProxySettings(write("aclEnable=true", "proxy.conf"), {}).acl, {
+      warn: ({ host }, text) => lines.push(`${host} ${text}`),
+    });
+    const forged = (AccessKey: string) => ({ fields: { AccessKey, Signature: "x" }, body: noBody });
+    for (let count = 0; count < 3; count++) control.authenticate(forged("app"), "10.9.9.1");
+    control.authenticate(forged(secretKey), "10.9.9.2");
+    control.authenticate(signed("app"), "10.9.9.3")([publish("other")]);
+    control.authenticate(signed("root"), "10.9.9.4")([publish("other")]);
+    expect(lines).to.deep.equal([
+      "10.9.9.1 access denied: wrong signature for the account app",
+      "10.9.9.2 access denied: the access key is unknown, or the signature does not match its secret key",
+      "10.9.9.3 access denied: the account app needs PUB on the topic other",
+    ]);
   });
 
   it("admits listed addresses, through a proxy only if both the proxy and its client are listed", () => {

@@ -300,6 +300,15 @@ describe("a queue client on two broker groups with TLS and access control @slow"
     expect(errors.join()).to.match(/it may run again, because the event loop was blocked/);
   });
 
+  it("suggests a certificate when the servers close its connections", async () => {
+    for (const options of [{}, { tls: { ca: Buffer.from(authority.certificate) } }]) {
+      const client = new QueueClient({ nameServers, ...options });
+      const { message } = await client.send("any", "x", { timeoutMs: 1_000 }).catch((error) => error);
+      await client.close();
+      expect(message).to.contain("without a valid certificate");
+    }
+  });
+
   it("decompresses what Apache's producers have compressed, and refuses a corrupt body", async () => {
     const topic = await newTopic();
     const tls = { material: authority.material(authority.client("admin")), clientAuth: true };

@@ -29,6 +29,7 @@ export type Caller = (needs: readonly Need[]) => string | undefined;
 const unrestricted: Caller = () => undefined;
 
 const [retryPrefix, deadLetterPrefix] = [retryTopicOf(""), deadLetterTopicOf("")];
+const unsigned = "access denied: the request is not signed; give the client an access key and a secret key";
 /** The same for an unknown account, so that responses do not reveal which access keys exist. */
 const wrongKeys = "access denied: the access key is unknown, or the signature does not match its secret key";
 
@@ -79,6 +80,8 @@ export class BrokerAcl {
   private readonly accessKeys = new Map<ClientConnection, string>();
   /** Requests refused since this process started. */
   readonly refused = { authentication: 0, permission: 0 };
+  /** Receives each of them, with the client's address and a reason that contains no secret. */
+  onRefused: (address: string, why: string) => void = () => undefined;
   private readonly hmac: Hmac;
   private readonly areAdminsUnrestricted: boolean;
 
@@ -115,9 +118,10 @@ export class BrokerAcl {
     const isSigned = hasValidSignature(this.hmac, account?.secretKey ?? "", request);
     if (account === undefined || !(isSigned || admits([account.whiteRemoteAddress]))) {
       this.refused.authentication += 1;
-      return accessKey === undefined
-        ? "access denied: the request is not signed; give the client an access key and a secret key"
-        : wrongKeys;
+      const why = accessKey === undefined ? unsigned : wrongKeys;
+      // An unknown access key may be a secret key in the wrong place.
+      this.onRefused(address, account ? `access denied: wrong signature for the account ${accessKey}` : why);
+      return why;
     }
     // The signature of a gRPC client does not cover the request, so it is worth less.
     const isGrpc = proxyFields.signedTime in request.fields;
@@ -130,8 +134,12 @@ export class BrokerAcl {
       );
       if (missing === undefined) return undefined;
       this.refused.permission += 1;
-      if (isGrpc && missing.kind === "admin") return "access denied: gRPC clients cannot send admin requests";
-      return `access denied: the account ${account.accessKey} needs ${describe(missing)}`;
+      const why =
+        isGrpc && missing.kind === "admin"
+          ? "access denied: gRPC clients cannot send admin requests"
+          : `access denied: the account ${account.accessKey} needs ${describe(missing)}`;
+      this.onRefused(address, why);
+      return why;
     };
   }
 }

@@ -39,6 +39,10 @@ interface Link {
   readonly unsent: Map<number, Uint8Array>;
 }
 
+/** The protocol has no way to say why a server rejects a connection. */
+const tlsAdvice =
+  "A server that requires TLS closes the connection of a client without a valid certificate: check the option tls, or --tls-ca, --tls-cert and --tls-key";
+
 /** A client's connections to brokers and name servers. Each request is sent at most once. */
 export class RemotingLinks {
   private readonly ports: RemotingPorts;
@@ -94,6 +98,7 @@ export class RemotingLinks {
   }
 
   private dial(address: string): Link {
+    let hasResponded = false;
     const lost = (why: string): void => {
       if (this.current.get(address) === link) this.current.delete(address);
       this.drop(link, new LogError("unavailable", `${address} does not respond: ${why}`));
@@ -106,13 +111,15 @@ export class RemotingLinks {
       frame: (frame) => {
         const response = commandOf(frame);
         if (response === undefined) return lost("it does not speak RocketMQ's remoting protocol");
+        hasResponded = true;
         const onResponse = link.waiting.get(response.opaque);
         link.waiting.delete(response.opaque);
         if (this.current.get(address) !== link) this.retire(address, link);
         onResponse?.(response);
       },
       drained: () => flush(link),
-      closed: lost,
+      closed: (reason, why = reason) =>
+        lost(link.isOpen && !hasResponded && reason !== "timeout" ? `${why}. ${tlsAdvice}` : why),
     });
     const link: Link = { connection, isOpen: false, waiting: new Map(), unsent: new Map() };
     this.current.set(address, link);

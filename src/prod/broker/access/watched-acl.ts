@@ -1,18 +1,28 @@
+import type { Logger } from "pino";
 import { type Acl, BrokerAcl } from "../../../core/broker/access/acl.ts";
 import { sourceOf } from "../../base/watched-files.ts";
 import type { MetricRegistry } from "../../metrics/metric-registry.ts";
+import { LogRateLimiter } from "../../service/logging.ts";
 import type { Monitor } from "../../service/monitor.ts";
 import type { AclSettings } from "./acl-settings.ts";
 import { hmac } from "./hmac.ts";
 
-/** Access control that follows its file. */
+/** Clients retry, so the denials of one address are logged at most this often. */
+const sameDenialMs = 10_000;
+
+/** Access control that follows its file, and logs denials. */
 export class WatchedAcl {
   readonly control: BrokerAcl;
   private readonly initial: Acl;
 
-  constructor({ initial, areAdminsUnrestricted }: AclSettings) {
+  constructor({ initial, areAdminsUnrestricted }: AclSettings, logger: Logger) {
     this.initial = initial();
     this.control = new BrokerAcl(this.initial, hmac, areAdminsUnrestricted);
+    const rateLimiter = new LogRateLimiter();
+    this.control.onRefused = (host, why) => {
+      const skipped = rateLimiter.admit(host, sameDenialMs);
+      if (skipped !== undefined) logger.warn({ host, ...(skipped > 0 && { skipped }) }, why);
+    };
   }
 
   start(monitor: Monitor): void {

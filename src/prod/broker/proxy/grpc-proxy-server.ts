@@ -54,7 +54,7 @@ export class GrpcProxyServer {
       metrics: () => this.metrics(),
       notReady: () => (this.problem === undefined ? [] : [this.problem]),
     });
-    this.acl = settings.acl && new WatchedAcl(settings.acl);
+    this.acl = settings.acl && new WatchedAcl(settings.acl, logger);
     this.proxy = new GrpcProxy(
       nameServers,
       tls,
