@@ -42,6 +42,7 @@ import { ledgerRestore } from "./ledger-restore.ts";
 import { ledgerSalvage } from "./ledger-salvage.ts";
 import { ledgerUnreadable } from "./ledger-unreadable.ts";
 import { limits } from "./limits.ts";
+import { locks } from "./locks.ts";
 import { logOverload } from "./log-overload.ts";
 import { logOverloadFaults } from "./log-overload-faults.ts";
 import { lostDisks } from "./lost-disk.ts";
@@ -108,6 +109,7 @@ export const scenarios: readonly Scenario[] = [
   events,
   metadata,
   metadataObservers,
+  locks,
   growAndMove,
   growAndMoveLog,
   brokerRelocation,

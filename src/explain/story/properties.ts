@@ -86,6 +86,18 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Without faults, an operation takes no more round trips and syncs than its budget.",
   },
+  "lock-exclusion": {
+    subject: "service",
+    sentence: "A holder's signal is aborted before another client acquires its lock.",
+  },
+  "lock-tokens": {
+    subject: "service",
+    sentence: "Each holder of a lock gets a higher token than those before it.",
+  },
+  "lock-orphans": {
+    subject: "service",
+    sentence: "A client that has given up a lock leaves no znode in its queue.",
+  },
   "metadata-responses": {
     subject: "service",
     sentence: "A metadata server sends exactly the responses and watch events that ZooKeeper would.",

@@ -78,6 +78,7 @@ const startedFaults = {
 /** Faults that a service injects itself, with a `ServiceFault`. The knob holds the mean interval. */
 const periodicFaults = {
   metadataPartition: "a process is partitioned from the single metadata tree, for up to 12 s",
+  lockDeletion: "an operator deletes a lock's znode with those of its contenders",
   wrongMetadata: "bookies are connected to empty, foreign or restored metadata",
   diskAccident: "a bookie's files are corrupted, lost, swapped or rolled back, and later restored",
   corruptEntryLog: "a record or an index of an entry log is corrupted permanently",
@@ -117,6 +118,8 @@ const occasionalFaults = {
   brokerReadError: "a broker's read of a message fails; that of a delayed message more often",
   brokerBufferFull: "a broker's response finds the send buffer full",
   brokerReset: "a broker begins a read or completes an append, and the client's connection is reset",
+  lockHolderPartition: "a client acquires a lock, and is partitioned for up to 9 s",
+  lockResponseLoss: "a client asks for a lock, and receives nothing for up to 3 s",
   workerCrash: "a queue worker has run for a moment, and its process crashes",
   proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart",
   workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s",

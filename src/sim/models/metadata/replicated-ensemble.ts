@@ -1,6 +1,6 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { Application, Command } from "../../../core/commitlog/application.ts";
-import { isMetadataFault, type Metadata, type MetadataOperation } from "../../../core/io/metadata.ts";
+import { isMetadataFault, type MetadataOperation } from "../../../core/io/metadata.ts";
 import type { Address } from "../../../core/io/network.ts";
 import { defaultMetadataLimits } from "../../../core/metadata/limits.ts";
 import { MetadataState } from "../../../core/metadata/state.ts";
@@ -55,7 +55,7 @@ export class ReplicatedEnsemble implements EnsembleView {
     this.observers.push(changed);
   }
 
-  connect(host: SessionHost): Metadata {
+  connect(host: SessionHost): WireMetadata {
     return new WireMetadata(host, this.servers, this.sessionTimeout);
   }
 

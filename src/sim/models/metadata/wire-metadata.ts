@@ -3,7 +3,6 @@ import type { Done } from "../../../core/base/task.ts";
 import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { Clock, Timer } from "../../../core/io/clock.ts";
 import {
-  type Metadata,
   MetadataFault,
   type MetadataFaultCode,
   type MetadataOperation,
@@ -15,9 +14,11 @@ import {
   type ZnodeStat,
 } from "../../../core/io/metadata.ts";
 import type { Address } from "../../../core/io/network.ts";
-import { errors, operations } from "../../../core/metadata/codes.ts";
+import type { LockMetadata } from "../../../core/lock/lock-ports.ts";
+import { openAcl } from "../../../core/metadata/acl.ts";
+import { createFlags, errors, operations } from "../../../core/metadata/codes.ts";
 import { buffer, ustring } from "../../../core/metadata/jute.ts";
-import { paths, pathWatch, setWatches } from "../../../core/metadata/records.ts";
+import { createRequest, paths, pathWatch, setWatches } from "../../../core/metadata/records.ts";
 import type { ServerList } from "../../../core/metadata/server-list.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { bytesOf, faultOf, refusalOf } from "./outcomes.ts";
@@ -44,10 +45,10 @@ interface Call {
 const verbs = new Map<number, string>(Object.entries(operations).map(([verb, type]) => [type, verb]));
 
 /** The metadata port of one simulated process, as a client of simulated metadata servers. */
-export class WireMetadata implements Metadata {
+export class WireMetadata implements LockMetadata {
+  readonly sessionTimeout: Micros;
   private readonly clock: Clock;
   private readonly process: SessionHost["process"];
-  private readonly timeout: Micros;
   private readonly client: SessionClient;
   private readonly watches = new ClientWatches();
   private readonly listeners = new Set<(state: SessionState) => void>();
@@ -62,7 +63,7 @@ export class WireMetadata implements Metadata {
     const { clock } = host;
     this.clock = clock;
     this.process = host.process;
-    this.timeout = timeout;
+    this.sessionTimeout = timeout;
     this.heardAt = clock.monotonic() - timeout;
     this.client = new SessionClient({
       host,
@@ -119,7 +120,7 @@ export class WireMetadata implements Metadata {
   }
 
   private ping(): void {
-    this.clock.at(this.clock.monotonic() + Math.floor(this.timeout / 4), () => {
+    this.clock.at(this.clock.monotonic() + Math.floor(this.sessionTimeout / 4), () => {
       if (this.isClosed) return;
       this.send(operations.ping, () => undefined);
       this.ping();
@@ -144,7 +145,7 @@ export class WireMetadata implements Metadata {
       return this.calls.delete(call);
     };
     const call: Call = {
-      timer: this.clock.at(this.clock.monotonic() + this.timeout, () => call.fail("connection-lost")),
+      timer: this.clock.at(this.clock.monotonic() + this.sessionTimeout, () => call.fail("connection-lost")),
       send: () => this.send(type, request.put, (response) => finish() && complete(request, response, done)),
       fail: (code) => finish() && reject(code),
     };
@@ -154,7 +155,7 @@ export class WireMetadata implements Metadata {
   }
 
   leaseUntil(): Micros {
-    return this.heardAt + this.timeout;
+    return this.heardAt + this.sessionTimeout;
   }
 
   onSession(listener: (state: SessionState) => void): () => void {
@@ -170,7 +171,7 @@ export class WireMetadata implements Metadata {
       this.client.close();
       done(undefined, undefined);
     };
-    const wait = this.isConnected ? Math.floor(this.timeout / 3) : 0;
+    const wait = this.isConnected ? Math.floor(this.sessionTimeout / 3) : 0;
     const timer = this.clock.at(this.clock.monotonic() + wait, end);
     this.send(operations.closeSession, () => undefined, end);
   }
@@ -202,6 +203,12 @@ export class WireMetadata implements Metadata {
 
   create(path: string, data: Uint8Array, kind: NodeKind, done: Done<string>): void {
     this.call({ ...write({ type: "create", path, data, kind }), get: (r) => ustring.get(r) ?? "" }, done);
+  }
+
+  createContainer(path: string, done: Done<void>): void {
+    const put = (w: ByteWriter): void =>
+      createRequest.put(w, { path, data: new Uint8Array(0), acl: openAcl, flags: createFlags.container });
+    this.call({ type: operations.createContainer, path, put, get: () => undefined }, done);
   }
 
   set(path: string, data: Uint8Array, version: number, done: Done<ZnodeStat>): void {

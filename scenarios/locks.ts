@@ -1,0 +1,22 @@
+import { second } from "#core/base/units";
+import type { Scenario } from "#sim/engine/scenario";
+import { lockUsers } from "#sim/models/lock/lock-users";
+import { metadata, metadataServerFaults } from "./metadata.ts";
+import { serviceScenario } from "./support/service-scenario.ts";
+
+/** The real lock client, under the faults of the metadata servers. Its event loop never stalls. */
+export const locks: Scenario = serviceScenario({
+  name: "locks",
+  summary: "lock holders are cut off while metadata servers fail",
+  roles: { server: [1, 3, 3, 3, 3, 5] },
+  rolesMin: { server: 1 },
+  createService: lockUsers,
+  duration: 30 * second,
+  faults: metadata.faults,
+  disturbances: {
+    ...metadataServerFaults,
+    lockHolderPartition: { oneIn: [0, 6, 20] },
+    lockResponseLoss: { oneIn: [0, 10, 30] },
+    lockDeletion: { every: [0, 3 * second, 10 * second] },
+  },
+});
