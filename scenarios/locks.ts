@@ -16,7 +16,7 @@ export const locks: Scenario = serviceScenario({
   disturbances: {
     ...metadataServerFaults,
     lockHolderPartition: { oneIn: [0, 6, 20] },
-    lockResponseLoss: { oneIn: [0, 10, 30] },
+    lockResponseLoss: { oneIn: [4, 10, 30] },
     lockDeletion: { every: [0, 3 * second, 10 * second] },
   },
 });

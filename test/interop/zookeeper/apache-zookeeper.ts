@@ -19,7 +19,7 @@ export function serverArguments(classPath: string): readonly string[] {
   ];
 }
 
-/** One standalone server of Apache ZooKeeper, for comparison. */
+/** One server of Apache ZooKeeper, for comparison. */
 export class ApacheServer {
   readonly hosts: string;
   private readonly child: ChildProcess;
@@ -31,8 +31,10 @@ export class ApacheServer {
     this.root = root;
   }
 
-  static async start(classPath: string, more: readonly string[] = []): Promise<ApacheServer> {
+  /** @param myid for a member of the ensemble that `more` lists. */
+  static async start(classPath: string, more: readonly string[] = [], myid?: number): Promise<ApacheServer> {
     const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-apache-zookeeper-"));
+    if (myid !== undefined) fs.writeFileSync(path.join(root, "myid"), `${myid}\n`);
     const port = await freePort();
     const config = path.join(root, "zoo.cfg");
     const lines = [

@@ -39,15 +39,15 @@ export class LockHistory {
     this.world.fail({ checker, kind: "safety", message, explanation: explanations[checker], about: [lock] });
   }
 
-  private ownerOf(znode: string): string | undefined {
-    const data = this.ensemble.view(znode)?.znode.data;
-    return data ? new TextDecoder().decode(data) : undefined;
+  private changed(path: string): void {
+    const owner = new TextDecoder().decode(this.ensemble.view(path)?.znode.data ?? undefined);
+    if (owner) this.created(path.slice(0, path.lastIndexOf("/")), owner, path);
+    for (const tenure of this.tenures) if (tenure.znode === path) this.expectEndIfDeposed(tenure);
   }
 
-  private changed(path: string): void {
-    const owner = this.ownerOf(path);
-    if (owner) this.newestZnodes.set(`${path.slice(0, path.lastIndexOf("/"))} ${owner}`, path);
-    for (const tenure of this.tenures) if (tenure.znode === path) this.expectEndIfDeposed(tenure);
+  private created(lock: string, client: string, znode: string): void {
+    this.expectNoZnode(lock, client);
+    this.newestZnodes.set(`${lock} ${client}`, znode);
   }
 
   /** No client can exclude a successor of a holder that an operator has removed. */
@@ -94,11 +94,10 @@ export class LockHistory {
     this.tenures.delete(tenure);
   }
 
-  /** A contender of a client that is still open has finished. */
-  removed(lock: string, client: string): void {
-    const orphan = [...this.ensemble.tree.childrenOf(lock)].find(
-      (name) => this.ownerOf(`${lock}/${name}`) === client,
-    );
-    if (orphan !== undefined) this.fail("lock-orphans", lock, `${client} has left the znode ${orphan}`);
+  /** The client has finished with its newest znode. */
+  expectNoZnode(lock: string, client: string): void {
+    const znode = this.newestZnodes.get(`${lock} ${client}`);
+    if (znode !== undefined && this.ensemble.view(znode) !== undefined)
+      this.fail("lock-orphans", lock, `${client} has left ${znode} behind`);
   }
 }

@@ -129,7 +129,7 @@ class LockUsers implements SimService {
       },
       removed: (fault) => {
         if (fault !== undefined) throw fault;
-        if (!user.isClosed) this.history.removed(path, name);
+        if (!user.isClosed) this.history.expectNoZnode(path, name);
         done();
       },
     });
