@@ -2812,6 +2812,8 @@ declare const occasionalFaults: {
   readonly brokerReadError: "a broker's read of a message fails; that of a delayed message more often";
   readonly brokerBufferFull: "a broker's response finds the send buffer full";
   readonly brokerReset: "a broker begins a read or completes an append, and the client's connection is reset";
+  readonly lockHolderPartition: "a client acquires a lock, and is partitioned for up to 9 s";
+  readonly lockResponseLoss: "a client asks for a lock, and receives nothing for up to 3 s";
   readonly workerCrash: "a queue worker has run for a moment, and its process crashes";
   readonly proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart";
   readonly workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s";
@@ -2821,6 +2823,7 @@ declare function parseDlsn(text: string): Dlsn;
 
 declare const periodicFaults: {
   readonly metadataPartition: "a process is partitioned from the single metadata tree, for up to 12 s";
+  readonly lockDeletion: "an operator deletes a lock's znode with those of its contenders";
   readonly wrongMetadata: "bookies are connected to empty, foreign or restored metadata";
   readonly diskAccident: "a bookie's files are corrupted, lost, swapped or rolled back, and later restored";
   readonly corruptEntryLog: "a record or an index of an entry log is corrupted permanently";

@@ -17,6 +17,6 @@ export const locks: Scenario = serviceScenario({
     ...metadataServerFaults,
     lockHolderPartition: { oneIn: [0, 6, 20] },
     lockResponseLoss: { oneIn: [4, 10, 30] },
-    lockDeletion: { every: [0, 3 * second, 10 * second] },
+    lockDeletion: { every: [0, 2 * second, 2 * second, 6 * second] },
   },
 });

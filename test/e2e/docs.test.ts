@@ -65,6 +65,7 @@ const runElsewhere = [
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/QUEUES.md", // test/e2e/broker/queues-page.test.ts
+  "docs/LOCKS.md", // test/e2e/locks-page.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts
   "docs/SIMULATE.md", // test/simulate/tutorial.test.ts
   "docs/SIMULATE-DATABASES.md", // the tests of each database in test/simulate

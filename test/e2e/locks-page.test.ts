@@ -28,7 +28,8 @@ describe("e2e: docs/LOCKS.md", function () {
   function start({ line, text }: { line: number; text: string }) {
     const file = processes.path(`line-${line}.mjs`);
     const options = `{ zkServers: "${cluster.metadata}", zkTimeoutMs: 4_000 }`;
-    if (!fs.existsSync(file)) fs.writeFileSync(file, text.replace("new LockClient()", `new LockClient(${options})`));
+    if (!fs.existsSync(file))
+      fs.writeFileSync(file, text.replace("new LockClient()", `new LockClient(${options})`));
     const running = { child: spawn(process.execPath, [file]), output: "" };
     processes.onStop(() => running.child.kill("SIGKILL"));
     for (const stream of [running.child.stdout, running.child.stderr])

@@ -29,7 +29,9 @@ describe("interop: LockClient", function () {
     await using locks = new LockClient({ zkServers });
     try {
       expect(await java(60_000)).to.equal("held");
-      expect(await failure(locks.acquire("shared", { timeoutMs: 1_000 }))).to.match(/timeout: .* position 1 /);
+      expect(await failure(locks.acquire("shared", { timeoutMs: 1_000 }))).to.match(
+        /timeout: .* position 1 /,
+      );
       const waiting = locks.acquire("shared");
       expect(await Promise.race([waiting, sleep(500, "waits")])).to.equal("waits");
       expect(await java("release")).to.equal("not held");
@@ -69,7 +71,8 @@ describe("interop: LockClient", function () {
     // The first server reaches its leader through a relay, and takes a minute to notice that it is cut.
     const start = (myid: number): Promise<ApacheServer> => {
       const lines = members.map(
-        ({ id, port, election, relay }) => `server.${id}=127.0.0.1:${myid === 1 && id !== 1 ? relay.port : port}:${election}`,
+        ({ id, port, election, relay }) =>
+          `server.${id}=127.0.0.1:${myid === 1 && id !== 1 ? relay.port : port}:${election}`,
       );
       return ApacheServer.start(zookeeper(), ["initLimit=120", "syncLimit=120", ...lines], myid);
     };
