@@ -39,7 +39,9 @@ export async function logNode(
 ): Promise<Server> {
   const { plan } = await allocate(processes, "log", { name: id, port, isMonitored: true });
   const own = ["--self-id", id, "--peers", peers, "--data", plan.data, "--http-port", `${plan.httpPort}`];
-  return processes.add({ ...plan, id, command: ["quorumlog", "start", ...own, ...flags] });
+  // Every release has `start`, but it runs no program.
+  const command = flags.includes("--program") ? ["serve", "log"] : ["start"];
+  return processes.add({ ...plan, id, command: ["quorumlog", ...command, ...own, ...flags] });
 }
 
 /** Server N has its data in the directory `N`, which may exist. Apache ZooKeeper can run with the same files. */

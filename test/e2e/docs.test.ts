@@ -64,6 +64,7 @@ const runElsewhere = [
   "docs/UPGRADING.md", // test/soak/cluster-upgrade.ts
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
+  "docs/EVENTS.md", // test/e2e/events-page.test.ts
   "docs/QUEUES.md", // test/e2e/broker/queues-page.test.ts
   "docs/LOCKS.md", // test/e2e/locks-page.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts

@@ -26,6 +26,7 @@ import { runLocal } from "./run-local.ts";
 interface Values {
   readonly data?: string;
   readonly basePort?: number;
+  readonly program?: string;
   readonly json?: boolean;
 }
 
@@ -60,6 +61,7 @@ export function devProgram(): Command {
       `use this port and the next ${portCount - 1} instead of the usual ones`,
       wholeNumber(basePortMin, basePortMax),
     )
+    .option("--program <file>", 'run a program on the log: "events", or a module that exports its class')
     .option("--json", 'print events as JSON, one per line: "ready", "exited", "stopping"')
     .addHelpText("after", closing);
 }
@@ -69,8 +71,12 @@ export async function devCommand(args: readonly string[]): Promise<number> {
   const program = devProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
-  const { data, basePort: wanted, json = false } = program.opts<Values>();
+  const { data, basePort: wanted, json = false, program: logProgram } = program.opts<Values>();
   const stacks = stackNames.filter((one) => program.args.length === 0 || program.args.includes(one));
+  if (logProgram !== undefined && !stacks.includes("log")) {
+    process.stderr.write("error: --program applies to the service log, which is not among those to run\n");
+    return exitCodes.usage;
+  }
   const kept = data === undefined ? undefined : path.resolve(data);
   let basePort: number | undefined;
   try {
@@ -94,7 +100,7 @@ export async function devCommand(args: readonly string[]): Promise<number> {
         `${JSON.stringify({ basePort: basePort ?? null })}\n`,
       );
       if (!json) process.stderr.write(`starting ${stacks.join(", ")} in ${directory}\n`);
-      const running = await startStacks(services, directory, ports, stacks);
+      const running = await startStacks(services, directory, ports, stacks, logProgram);
       const url = await startConsole(ports, stacks, basePort === undefined);
       const environment = environmentOf(ports, stacks);
       const rows = running.map(({ role, address, pid }) => [role, address, pid]);
@@ -161,6 +167,7 @@ async function startStacks(
   directory: string,
   ports: DevPorts,
   stacks: readonly StackName[],
+  logProgram: string | undefined,
 ): Promise<readonly RunningService[]> {
   const starters: { readonly [stack in StackName]: (start: StartServers) => Promise<void> } = {
     log: (start) => startLog(start, directory, ports.log),
@@ -171,7 +178,9 @@ async function startStacks(
     const running: RunningService[] = [];
     await starters[stack](
       async (some) =>
-        void running.push(...(await services.start(some.map((one) => serviceOf(one, directory))))),
+        void running.push(
+          ...(await services.start(some.map((one) => serviceOf(one, directory, logProgram)))),
+        ),
     );
     return running;
   });

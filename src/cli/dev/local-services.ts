@@ -26,12 +26,13 @@ export interface RunningService extends LocalService {
 }
 
 /** Writes the server's configuration file into the directory. */
-export function serviceOf(server: LocalServer, directory: string): LocalService {
+export function serviceOf(server: LocalServer, directory: string, logProgram?: string): LocalService {
   const { role, port } = server;
   const args =
     server.role === "write-proxy"
       ? proxyArguments(server.options)
       : ["--config", writeConfig(directory, server)];
+  if (role === "log" && logProgram !== undefined) args.push("--program", logProgram);
   return { role, address: local(port), name: `${role.replace("-", " ")} ${local(port)}`, args };
 }
 

@@ -110,7 +110,8 @@ export function groupStatus(parts: StatusParts): GroupStatus {
   const commitIndex = view?.commitIndex ?? -1;
   const intake = view?.intake ?? "open";
   const removed = view?.members !== undefined && !view.members.some(({ node }) => node === parts.node);
-  const outdated = !removed && parts.outdated === true && view?.leader === "";
+  // The reason of a failure must stay visible.
+  const outdated = !removed && parts.standing !== "failed" && parts.outdated === true && view?.leader === "";
   return {
     id: parts.node,
     group: parts.group,

@@ -33,6 +33,7 @@ import type {
   ReadEventsOptions,
   TailEventsOptions,
 } from "./event-options.ts";
+import { ReadSlots } from "./read-slots.ts";
 
 /**
  * Stores JSON events in streams, on a log that runs the program `events`. See docs/EVENTS.md. Create one client and
@@ -42,6 +43,7 @@ export class EventClient<Event = unknown> {
   private readonly log: LogClient;
   private readonly timeoutMs: number;
   private readonly writer = new EventWriter();
+  private readonly slots = new ReadSlots();
 
   /** @throws LogError bad-configuration. */
   constructor(options: EventClientOptions = {}) {
@@ -134,29 +136,23 @@ export class EventClient<Event = unknown> {
   }
 
   /** The log, for requests that share one timeout, which starts now. */
-  private logWithin({ timeoutMs = Number.POSITIVE_INFINITY, signal }: CallLimits): EventLog {
-    const { log } = this;
-    const deadline = performance.now() + timeoutMs;
-    const call =
-      <T>(request: (options: CallOptions) => Promise<T>): Call<T> =>
-      (done) => {
-        const leftMs = Math.ceil(deadline - performance.now());
-        const result =
-          leftMs > 0
-            ? request({ timeoutMs: leftMs, ...(signal && { signal }) })
-            : Promise.reject(new LogError("timeout", `timed out after ${timeoutMs} ms waiting for the log`));
-        result.then(
-          (value) => done(undefined, value),
-          (error: Error) => done(error, undefined as T),
-        );
-      };
+  private logWithin({ timeoutMs, signal }: CallLimits): EventLog {
+    const { log, slots } = this;
+    const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
+    const leftMs = (): number => Math.floor(deadline - performance.now());
+    const options = (): CallOptions => {
+      const left = leftMs();
+      if (left > 0) return { timeoutMs: left, ...(signal && { signal }) };
+      throw new LogError("timeout", `timed out after ${timeoutMs} ms waiting for the log`);
+    };
+    const read = <T>(request: () => Promise<T>): Call<T> =>
+      callOf(() => slots.run({ timeoutMs: timeoutMs && leftMs(), signal }, request));
     return {
-      append: (body) => call(async (options) => (await log.append(body, options)).outcome),
-      query: (query) =>
-        call((options) => log.query<CommitPage>(query, { ...options, program: eventsProgram })),
+      append: (body) => callOf(async () => (await log.append(body, options())).outcome),
+      query: (query) => read(() => log.query<CommitPage>(query, { ...options(), program: eventsProgram })),
       get: (index) =>
-        call(async (options) => {
-          const { term, data } = await log.get(index, options);
+        read(async () => {
+          const { term, data } = await log.get(index, options());
           return { index, term, body: data };
         }),
     };
@@ -170,4 +166,12 @@ export class EventClient<Event = unknown> {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+function callOf<T>(request: () => Promise<T>): Call<T> {
+  return (done) =>
+    void request().then(
+      (value) => done(undefined, value),
+      (error: Error) => done(error, undefined as T),
+    );
 }

@@ -78,11 +78,12 @@ export const notLeader: Script = refuse("not-leader");
 /** A client picks its first node at random. Yields harnesses until each node has been the first one. */
 export function* withEachFirstNode(
   scripts: () => ConstructorParameters<typeof Harness>[0],
+  parts: Partial<ClientConfig> = {},
 ): Generator<Harness> {
   const untried = new Set(scripts().map((_, n) => addressOf(`n${n}`)));
   for (let seed = 1; untried.size > 0; seed++) {
     if (seed > 100) throw new Error(`no client started with ${[...untried]}`);
-    const harness = new Harness(scripts(), {}, seed);
+    const harness = new Harness(scripts(), parts, seed);
     yield harness;
     untried.delete(harness.network.dialled[0]);
   }

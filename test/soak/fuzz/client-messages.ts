@@ -51,6 +51,19 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     waitMicros: u64,
     linearizable: fc.boolean(),
   }),
+  fc.record({
+    type: fc.constant("get" as const),
+    requestId,
+    index: u64,
+    linearizable: fc.boolean(),
+    outcomes: fc.constant(true),
+  }),
+  fc.record({
+    type: fc.constant("query" as const),
+    requestId,
+    program: fc.constantFrom("", "events"),
+    input: body,
+  }),
   fc.record({ type: fc.constant("transfer" as const), requestId, to: node }),
   fc.record({ type: fc.constant("set-read-only" as const), requestId, readOnly: fc.boolean() }),
   fc.record({ type: fc.constant("trim" as const), requestId, before: u64 }),
@@ -75,6 +88,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
 );
 
 const logEntry = fc.record({ index: u64, term: u64, body });
+const entryWithRefusal = fc.record({ index: u64, term: u64, body, refused: fc.boolean() });
 
 const status: fc.Arbitrary<NodeStatus> = fc
   .record({
@@ -120,13 +134,14 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
     requestId,
     runs: fc.array(fc.record({ first: u64, count: u32, term: u64 }), { maxLength: 4 }),
   }),
-  fc.record({ type: fc.constant("entry" as const), requestId, entry: logEntry }),
+  fc.record({ type: fc.constant("entry" as const), requestId, entry: fc.oneof(logEntry, entryWithRefusal) }),
+  fc.record({ type: fc.constant("query-answered" as const), requestId, answer: body }),
   fc.record({
     type: fc.constant("entries" as const),
     requestId,
     next: u64,
     commitIndex: index,
-    entries: fc.array(logEntry, { maxLength: 6 }),
+    entries: fc.oneof(...[logEntry, entryWithRefusal].map((one) => fc.array(one, { maxLength: 6 }))),
   }),
   fc.record({ type: fc.constant("read-index-confirmed" as const), requestId, index }),
   fc.record({ type: fc.constant("status-report" as const), requestId, status }),
