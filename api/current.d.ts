@@ -382,7 +382,7 @@ interface Checker {
   atEnd?(end: EndOfRun): void;
 }
 
-type Client<Value, Data> = (sim: Simulation<Data>) => Value | Promise<Value>;
+type Client<Value, Data, Prepared = unknown> = (sim: Simulation<Data, Prepared>) => Value | Promise<Value>;
 
 interface ClientEvent extends At {
   readonly kind: "client";
@@ -407,8 +407,8 @@ interface ClientHost_2 {
   readonly network: Network;
 }
 
-interface ClientOptions<Value, Data> extends ProgramOptions {
-  readonly entry: Client<Value, Data> | string | URL;
+interface ClientOptions<Value, Data, Prepared = unknown> extends ProgramOptions {
+  readonly entry: Client<Value, Data, Prepared> | string | URL;
 }
 
 interface ClientPlan extends ProgramPlan_2 {
@@ -504,6 +504,16 @@ interface ConnectionEvents {
 }
 
 type CorruptionKind = "body" | "record" | "header" | "headers" | "sector" | "idle" | "slot" | "tail";
+
+interface Coverage {
+  readonly operations: number;
+  readonly faultsUnderLoad: number;
+  readonly hasLoops: boolean;
+  readonly injected: readonly string[];
+  readonly listenedAt: ReadonlyMap<string, Micros>;
+  readonly exited: readonly string[];
+  readonly diskWriters: readonly string[];
+}
 
 type CrashPoint = "campaign" | "first-append" | "acknowledged" | "committed" | "truncation" | "transfer";
 
@@ -1482,6 +1492,9 @@ interface Plan {
   readonly hosts: readonly HostPlan[];
   readonly metadata: number;
   readonly client: ClientPlan;
+  readonly setup?: ProgramPlan_2 & {
+    readonly id: string;
+  };
   readonly mounts: readonly string[];
   readonly duration: Micros;
   readonly clientWithin: Micros;
@@ -1864,6 +1877,8 @@ interface Run<Value = unknown> {
   readonly traceHash: string;
   readonly events: number;
   readonly simulatedSeconds: number;
+  readonly operations: number;
+  readonly faultsUnderLoad: number;
   readonly requests: number;
   readonly starts: number;
   readonly faults: Readonly<Record<string, number>>;
@@ -1887,6 +1902,8 @@ interface RunOptions {
 
 interface RunOutcome {
   readonly seed: number;
+  readonly faultsBeganAt: Micros;
+  readonly coverage: Coverage;
   readonly failure: Failure | undefined;
   readonly returned: {
     readonly value: unknown;
@@ -2122,13 +2139,15 @@ interface SimService extends FinalChecks {
   competitor?(objects: readonly string[]): Competitor | undefined;
 }
 
-interface SimulateOptions<Value = unknown, Data = undefined> {
+interface SimulateOptions<Value = unknown, Data = undefined, Prepared = unknown> {
   readonly hosts: Readonly<Record<string, Host>>;
-  readonly client: Client<Value, Data> | string | URL | ClientOptions<Value, Data>;
+  readonly setup?: Client<Prepared, Data> | string | URL | ClientOptions<Prepared, Data>;
+  readonly client: Client<Value, Data, Prepared> | string | URL | ClientOptions<Value, Data, Prepared>;
   readonly data?: Data;
   readonly check?: (value: Value, run: Run<Value> & Queries) => unknown;
   readonly env?: Environment_2;
   readonly faults?: Faults;
+  readonly strict?: boolean;
   readonly seed?: number;
   readonly seeds?: number;
   readonly seconds?: number;
@@ -2146,9 +2165,10 @@ interface SimulateOptions<Value = unknown, Data = undefined> {
   readonly name?: string;
 }
 
-interface Simulation<Data = unknown> extends Assertions, Queries, Workloads {
+interface Simulation<Data = unknown, Prepared = unknown> extends Assertions, Queries, Workloads {
   readonly seed: number;
   readonly data: Data;
+  readonly prepared: Prepared;
   readonly faulty: boolean;
   sleep(ms: number): Promise<void>;
   state<State = Record<string, unknown>>(host: string): State;
@@ -2836,7 +2856,21 @@ declare const periodicFaults: {
 
 declare function postgres(options?: PostgresOptions): DatabaseHost;
 
-declare const randomFaults: readonly ["network.slow", "network.loss", "network.reset", "network.refuse", "network.stall", "disk.slow", "disk.stall", "disk.ioError", "disk.readError", "disk.writeError", "disk.syncError"];
+declare const randomFaultKinds: {
+  readonly "network.slow": "late";
+  readonly "network.loss": "loss";
+  readonly "network.reset": "reset";
+  readonly "network.refuse": "refuse";
+  readonly "network.stall": "stall";
+  readonly "disk.slow": "slow-disk-operation";
+  readonly "disk.stall": "stalled-disk";
+  readonly "disk.ioError": "io-error";
+  readonly "disk.readError": "read-error";
+  readonly "disk.writeError": "write-error";
+  readonly "disk.syncError": "sync-error";
+};
+
+declare const randomFaults: readonly (keyof typeof randomFaultKinds)[];
 
 declare function redis(options?: RedisOptions): DatabaseHost;
 
@@ -2850,7 +2884,7 @@ declare const second: Micros;
 
 declare const shares: readonly ["network.halfOpen", "disk.survive", "process.powerLoss"];
 
-declare function simulate<Value = unknown, Data = undefined>(options: SimulateOptions<Value, Data>): Promise<Summary<Value>>;
+declare function simulate<Value = unknown, Data = undefined, Prepared = unknown>(options: SimulateOptions<Value, Data, Prepared>): Promise<Summary<Value>>;
 
 declare function simulateProgram<P extends Application>(plan: ProgramPlan<P>, overrides: Pick<Scenario, "name" | "summary"> & Partial<Scenario>): Scenario;
 

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { seedsMax } from "./environment.ts";
@@ -34,6 +35,8 @@ export interface Config extends Launch {
   readonly budgetMs?: number | undefined;
   /** 0 disables shrinking. */
   readonly shrinkRuns: number;
+  /** Whether runs that have tested next to nothing fail. */
+  readonly isStrict: boolean;
   readonly keepsRegressions: boolean;
   readonly checkDeterminism: boolean;
   /** 0 disables the watchdog. */
@@ -42,9 +45,9 @@ export interface Config extends Launch {
 }
 
 const keys: readonly (keyof SimulateOptions)[] = [
-  ...(["hosts", "client", "data", "check", "env", "faults", "seed", "seeds", "seconds"] as const),
+  ...(["hosts", "setup", "client", "data", "check", "env", "faults", "seed", "seeds", "seconds"] as const),
   ...(["timeoutSeconds", "watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "jobs"] as const),
-  ...(["shrink", "regressions", "checkDeterminism", "signal", "name"] as const),
+  ...(["strict", "shrink", "regressions", "checkDeterminism", "signal", "name"] as const),
 ];
 const daySeconds = 86_400;
 const shrinkRunsDefault = 30;
@@ -66,6 +69,7 @@ export async function parseOptions(value: unknown, file: string): Promise<Config
     jobs: integerOf("jobs", options["jobs"] ?? 1, 1, 256),
     shrinkRuns:
       shrink === true ? shrinkRunsDefault : integerOf("shrink", shrink === false ? 0 : shrink, 0, 999_999),
+    isStrict: flagOf("strict", options["strict"] ?? false),
     keepsRegressions: flagOf("regressions", options["regressions"] ?? true),
     checkDeterminism: flagOf("checkDeterminism", options["checkDeterminism"] ?? false),
     turnMsMax: Math.floor(secondsOf("watchdogSeconds", options["watchdogSeconds"] ?? 10, daySeconds) / 1_000),
@@ -105,7 +109,16 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
   };
   const mounts = listOf("mounts", options["mounts"] ?? [], directoryOf);
   const data = cloneable("data", options["data"]);
-  const client = { ...(await parseClient(options["client"], project)), data };
-  const entries = [...hosts, client].map(({ entry }) => path.dirname(entry));
-  return { ...plan, client, mounts: [...new Set([...mountsFor([root, ...entries]), ...mounts])] };
+  const client = { ...(await parseClient("client", options["client"], project)), data };
+  const setup =
+    options["setup"] === undefined
+      ? undefined
+      : { ...(await parseClient("setup", options["setup"], project)), id: randomUUID() };
+  const entries = [...hosts, client, setup ?? client].map(({ entry }) => path.dirname(entry));
+  return {
+    ...plan,
+    client,
+    ...(setup && { setup }),
+    mounts: [...new Set([...mountsFor([root, ...entries]), ...mounts])],
+  };
 }

@@ -56,20 +56,21 @@ const repeated: { readonly [name in keyof RepeatedFaults]-?: NemesisFault } = {
   clockJump: "clockJump",
 };
 
-/** Probabilities of faults of single network frames and disk operations. */
-const randomFaults = [
-  "network.slow",
-  "network.loss",
-  "network.reset",
-  "network.refuse",
-  "network.stall",
-  "disk.slow",
-  "disk.stall",
-  "disk.ioError",
-  "disk.readError",
-  "disk.writeError",
-  "disk.syncError",
-] as const;
+/** Probabilities of faults of single network frames and disk operations, with the names that a run counts them under. */
+const randomFaultKinds = {
+  "network.slow": "late",
+  "network.loss": "loss",
+  "network.reset": "reset",
+  "network.refuse": "refuse",
+  "network.stall": "stall",
+  "disk.slow": "slow-disk-operation",
+  "disk.stall": "stalled-disk",
+  "disk.ioError": "io-error",
+  "disk.readError": "read-error",
+  "disk.writeError": "write-error",
+  "disk.syncError": "sync-error",
+} as const;
+const randomFaults = Object.keys(randomFaultKinds) as readonly (keyof typeof randomFaultKinds)[];
 /** Probabilities that shape other faults. */
 const shares = ["network.halfOpen", "disk.survive", "process.powerLoss"] as const;
 const times = [
@@ -205,12 +206,36 @@ function parseSchedule(
   return { mean, hosts };
 }
 
+export interface RequestedFault {
+  /** Its key in the option `faults`. */
+  readonly option: string;
+  /** The names under which a run counts it. */
+  readonly kinds: readonly string[];
+  /** The hosts that it may affect. */
+  readonly hosts: readonly string[];
+}
+
+export function requestedFaults(plan: Plan): RequestedFault[] {
+  const exposed = plan.hosts.filter(({ isSpared }) => isSpared !== true).map(({ name }) => name);
+  return [
+    ...Object.entries(repeated)
+      .filter(([, fault]) => fault in plan.nemesis)
+      .map(([option, fault]) => ({
+        option,
+        // Partitions of the client are not those of the nemesis.
+        kinds: fault === "partition" ? [fault, "cut"] : [fault],
+        hosts: plan.targets?.[fault] ?? exposed,
+      })),
+    ...randomFaults
+      .filter((path) => (plan.faults[path] ?? 0) !== 0)
+      .map((option) => ({ option, kinds: [randomFaultKinds[option]], hosts: exposed })),
+    ...Object.keys(plan.databaseFaults ?? {}).map((option) => ({ option, kinds: [option], hosts: exposed })),
+  ];
+}
+
 /** Whether the plan asks for any fault. */
-export function hasFaults({ faults, nemesis, databaseFaults }: Plan): boolean {
-  return (
-    Object.keys({ ...nemesis, ...databaseFaults }).length > 0 ||
-    randomFaults.some((path) => (faults[path] ?? 0) !== 0)
-  );
+export function hasFaults(plan: Plan): boolean {
+  return requestedFaults(plan).length > 0;
 }
 
 function detailsOf(fault: NemesisFault, machines: number): object {

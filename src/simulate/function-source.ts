@@ -26,7 +26,7 @@ export async function functionModule(
   const text = Function.prototype.toString.call(target);
   if (/\{\s*\[native code\]\s*\}$/.test(text))
     throw new OptionError(
-      `${option} is a bound or native function, which has no source. Pass values in \`${option === "client" ? "data" : "state"}\`.`,
+      `${option} is a bound or native function, which has no source. Pass values in \`${option.startsWith("hosts") ? "state" : "data"}\`.`,
     );
   const found = verbatim(text, file) ?? (await originalSource(target, text));
   const { line, column, ...located } = found ?? { file, text: withoutCounters(text), line: 0, column: 0 };

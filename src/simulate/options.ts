@@ -48,20 +48,24 @@ export interface StandInOptions extends Pick<HostOptions, "env" | "restart" | "f
 export type Host = string | URL | HostOptions | Handler | StandInOptions | DatabaseHost;
 
 /** Only its source is run, in the simulation, so it cannot use variables or imports from outside its body. */
-export type Client<Value, Data> = (sim: Simulation<Data>) => Value | Promise<Value>;
+export type Client<Value, Data, Prepared = unknown> = (
+  sim: Simulation<Data, Prepared>,
+) => Value | Promise<Value>;
 
 /** A client with options for its process, such as arguments and environment variables. */
-export interface ClientOptions<Value, Data> extends ProgramOptions {
+export interface ClientOptions<Value, Data, Prepared = unknown> extends ProgramOptions {
   /** A function, or a module whose default export is one. */
-  readonly entry: Client<Value, Data> | string | URL;
+  readonly entry: Client<Value, Data, Prepared> | string | URL;
 }
 
-/** The options of `simulate`. `Value` is what the client returns, and `Data` is the type of `data`. */
-export interface SimulateOptions<Value = unknown, Data = undefined> {
+/** The options of `simulate`. `Value` is what the client returns, `Data` is the type of `data`, and `Prepared` is what `setup` returns. */
+export interface SimulateOptions<Value = unknown, Data = undefined, Prepared = unknown> {
   /** The simulated machines, by host name. Each runs one Node.js process. */
   readonly hosts: Readonly<Record<string, Host>>;
+  /** Runs like the client, but before it, without faults, and once the hosts listen. Its result is `sim.prepared`. */
+  readonly setup?: Client<Prepared, Data> | string | URL | ClientOptions<Prepared, Data>;
   /** A function, or a module whose default export is one. It runs on a machine of its own, which never fails. */
-  readonly client: Client<Value, Data> | string | URL | ClientOptions<Value, Data>;
+  readonly client: Client<Value, Data, Prepared> | string | URL | ClientOptions<Value, Data, Prepared>;
   /** Cloned to `sim.data`. */
   readonly data?: Data;
   /** Throws if the client's result is wrong. It runs outside the simulation, also for each run of shrinking. */
@@ -70,6 +74,8 @@ export interface SimulateOptions<Value = unknown, Data = undefined> {
   readonly env?: Environment;
   /** The faults to inject at random. */
   readonly faults?: Faults;
+  /** Fails instead of warning if few operations succeeded, few faults met the workload, or a fault had no effect. */
+  readonly strict?: boolean;
   /** Runs only this seed. */
   readonly seed?: number;
   /** Runs the seeds from 1 to this. Default: 20. */
@@ -111,6 +117,10 @@ export interface Run<Value = unknown> {
   readonly traceHash: string;
   readonly events: number;
   readonly simulatedSeconds: number;
+  /** The client's requests, queries or operations of a history that succeeded, without those of the setup. */
+  readonly operations: number;
+  /** The faults that fell after the first of those operations, while the client kept sending. */
+  readonly faultsUnderLoad: number;
   /** HTTP/1 requests that received a response. */
   readonly requests: number;
   /** Starts of hosts, including the first. */

@@ -1,4 +1,4 @@
-/** The options `hosts` and `client`. */
+/** The options `hosts`, `setup` and `client`. */
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { types } from "node:util";
@@ -72,13 +72,17 @@ async function parseHost(name: string, value: unknown, project: Project): Promis
   return { ...common, env, standIn, ...(await functionModule(option, handler, project.file)) };
 }
 
-export async function parseClient(value: unknown, project: Project): Promise<ClientPlan> {
-  if (value === undefined) throw invalid("client", "a function or the path of a module", value);
-  const fields = programFields("client", value, programKeys);
+export async function parseClient(
+  option: "client" | "setup",
+  value: unknown,
+  project: Project,
+): Promise<ClientPlan> {
+  if (value === undefined) throw invalid(option, "a function or the path of a module", value);
+  const fields = programFields(option, value, programKeys);
   const { entry } = fields;
-  const program = programOf("client", fields, project);
-  if (typeof entry !== "function") return { ...program, entry: entryOf("client", entry, project) };
-  return { ...program, ...(await functionModule("client", entry, project.file)) };
+  const program = programOf(option, fields, project);
+  if (typeof entry !== "function") return { ...program, entry: entryOf(option, entry, project) };
+  return { ...program, ...(await functionModule(option, entry, project.file)) };
 }
 
 export function parseEnvironment(option: string, value: unknown): Record<string, string> {

@@ -58,7 +58,10 @@ export async function replaySaved(
     if (typeof file === "object" && call === undefined && file.call !== undefined) continue;
     // The file would inject faults that the test no longer asks for.
     if (typeof file === "string" || file.regression?.setup !== setupHash(config.plan)) {
-      const why = typeof file === "string" ? file : "the hosts or the faults have changed";
+      const why =
+        typeof file === "string"
+          ? file
+          : "the hosts or the faults have changed, or a setup was added or removed";
       result.warnings.push(`${saved} was not replayed: ${why}. Delete it if it is obsolete.`);
       continue;
     }
@@ -77,7 +80,7 @@ export async function replaySaved(
 }
 
 /** Adding a stand-in or changing an interval does not make a saved run invalid. */
-function setupHash({ hosts, metadata, faults, nemesis, targets, databaseFaults }: Plan): string {
+function setupHash({ hosts, metadata, faults, nemesis, targets, databaseFaults, setup }: Plan): string {
   const exposed = hosts.filter(({ isSpared }) => isSpared !== true).map(({ name }) => name);
   return hash(
     JSON.stringify([
@@ -86,6 +89,8 @@ function setupHash({ hosts, metadata, faults, nemesis, targets, databaseFaults }
       faults,
       Object.keys({ ...nemesis, ...databaseFaults }),
       targets,
+      // The hashes in the files of release 0.4 lack it.
+      ...(setup === undefined ? [] : ["setup"]),
     ]),
   );
 }

@@ -49,6 +49,11 @@ function faultCount({ outcome }: Found): number {
   return faultGroups(outcome.decisions).length;
 }
 
+/** Counts from the start of the faults, as their duration does. */
+function failedAt({ problem, outcome }: Found): Micros {
+  return problem.at - outcome.faultsBeganAt;
+}
+
 class ShrinkSearch {
   private readonly config: Config;
   private readonly original: Found;
@@ -68,18 +73,18 @@ class ShrinkSearch {
 
   async run(): Promise<Shrunk> {
     await this.cutAfterEarlyFault();
-    const { outcome, parameters, problem } = this.best;
+    const { outcome, parameters } = this.best;
     const { seed, settings } = outcome;
     const duration = this.durationOf(parameters);
     const found = { seed, nodes: 0, roles: {}, duration, settings, decisions: this.packed(outcome) };
-    const { minimal } = await driveShrink(found, problem.at, {
+    const { minimal } = await driveShrink(found, failedAt(this.best), {
       seeds: otherSeeds,
       nodes: [],
       isStopped: () => this.isExhausted,
       // The settings are the user's own, and not worth a run.
       run: async (attempt) =>
         attempt.settings === settings && (await this.fails(this.unpacked(attempt)))
-          ? { at: this.best.problem.at, decisions: this.packed(this.best.outcome) }
+          ? { at: failedAt(this.best), decisions: this.packed(this.best.outcome) }
           : undefined,
     });
     return { trial: this.best, runs: this.tried.size, minimal };
@@ -90,9 +95,9 @@ class ShrinkSearch {
    * need only an early fault, and a short run makes every later attempt cheap.
    */
   private async cutAfterEarlyFault(): Promise<void> {
-    const { seed, settings, decisions } = this.original.outcome;
-    const times = decisions.filter(isNemesisFault).map(({ at = 0 }) => at + afterFault);
-    const end = Math.min(this.original.problem.at, this.durationOf(this.original.parameters));
+    const { seed, settings, decisions, faultsBeganAt } = this.original.outcome;
+    const times = decisions.filter(isNemesisFault).map(({ at = 0 }) => at - faultsBeganAt + afterFault);
+    const end = Math.min(failedAt(this.original), this.durationOf(this.original.parameters));
     for (let n = 1; n <= times.length; n *= 2) {
       const duration = times[n - 1] ?? end;
       if (duration >= end || (await this.fails({ seed, settings, decisions, duration }))) return;

@@ -8,6 +8,7 @@ import { execute, type Result } from "./execute.ts";
 import type { TimelineEvent } from "./guest/protocol.ts";
 import { inTestContext } from "./jest.ts";
 import type { SimulateOptions, Summary } from "./options.ts";
+import { coverageText } from "./sweep.ts";
 import { currentTest, joinTestRunner } from "./test-runner.ts";
 import { userFrames } from "./text.ts";
 import type { FailureKind } from "./trial.ts";
@@ -89,8 +90,8 @@ joinTestRunner(isInspected());
  * Runs Node.js programs on simulated hosts, with a client and injected faults, once for each seed.
  * @throws SimulationError for the lowest seed that fails, after shrinking it. TypeError for an invalid option.
  */
-export async function simulate<Value = unknown, Data = undefined>(
-  options: SimulateOptions<Value, Data>,
+export async function simulate<Value = unknown, Data = undefined, Prepared = unknown>(
+  options: SimulateOptions<Value, Data, Prepared>,
 ): Promise<Summary<Value>> {
   const { stack = "" } = new Error();
   const test = currentTest(stack, isInspected());
@@ -100,7 +101,7 @@ export async function simulate<Value = unknown, Data = undefined>(
   let config =
     seed === undefined
       ? withEnvironment(given)
-      : { ...given, firstSeed: seed, lastSeed: seed, isPinned: true };
+      : { ...given, firstSeed: seed, lastSeed: seed, isPinned: true, isStrict: false };
   const isWidened = seed === undefined && config !== given;
   if (test.signal !== undefined)
     config = { ...config, signal: AbortSignal.any([config.signal, test.signal]) };
@@ -124,6 +125,10 @@ export async function simulate<Value = unknown, Data = undefined>(
   );
   if (failure !== undefined) throw new SimulationError(failure, stack);
   for (const warning of warnings) process.emitWarning(warning, "SimulationWarning");
-  if (isWidened) process.stderr.write(`${call}: seeds ${runs[0]?.seed}..${runs.at(-1)?.seed} passed\n`);
+  // Seeds from the environment differ between builds, so the line must identify its test.
+  const name = isWidened ? call : config.plan.name;
+  process.stderr.write(
+    `${name}: seeds ${runs[0]?.seed}..${runs.at(-1)?.seed} passed; ${coverageText(runs)}\n`,
+  );
   return inTestContext({ runs, warnings, sometimes, replayed }) as Summary<Value>;
 }

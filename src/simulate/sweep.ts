@@ -2,11 +2,11 @@ import { performance } from "node:perf_hooks";
 import { count } from "../explain/story/lines.ts";
 import { inParallel } from "../prod/base/worker-pool.ts";
 import type { Config } from "./config.ts";
-import { splitSegment } from "./fault-groups.ts";
-import { hasFaults } from "./faults.ts";
+import type { Plan } from "./guest/protocol.ts";
 import type { Run, Summary } from "./options.ts";
 import { unknownNamesHint } from "./stand-in-hints.ts";
 import { type FailedTrial, isFailed, type Parameters, runOf, runTrial, type Trial } from "./trial.ts";
+import { slowStartHint, Untested } from "./untested.ts";
 
 /** Later runs lose their timelines, which bounds memory. */
 const timelinesKept = 20;
@@ -33,7 +33,7 @@ export async function sweep(
   const active = new Map<number, AbortController>();
   let failed: FailedTrial | undefined;
   let first: Trial | undefined;
-  let hadFaults = false;
+  const untested = new Untested(plan);
   let next = firstSeed;
   let end = lastSeed;
   const endAt = (last: number): void => {
@@ -67,7 +67,7 @@ export async function sweep(
         for (const [name, isReached] of sometimes)
           reached.set(name, (reached.get(name) ?? 0) + Number(isReached));
         for (const name of trial.outcome.unknownNames) unknownNames.add(name);
-        hadFaults ||= trial.outcome.decisions.some(({ kind }) => kind !== splitSegment);
+        untested.add(trial.outcome);
         onPassed?.(runs.length);
       }
     }
@@ -84,12 +84,17 @@ export async function sweep(
 
   // After a fix, a shrunk run may be too short for a check to have anything to judge.
   const provesNothing = replay === undefined ? idle.size === runs.length : first?.outcome?.idle !== undefined;
-  if (failed === undefined && provesNothing) failed = first && idleFailure(first, runs.length);
+  if (failed === undefined && provesNothing) failed = first && idleFailure(plan, first, runs.length);
+  const findings = replay === undefined ? untested.findings() : [];
+  const isMostlyIdle = replay === undefined && 2 * idle.size > runs.length;
+  if (failed === undefined && config.isStrict && (isMostlyIdle || findings.length > 0))
+    failed =
+      first && strictFailure(first, [...(isMostlyIdle ? [idleWarning(idle, runs.length)] : []), ...findings]);
   const sometimes = [...reached].sort(([a], [b]) => (a < b ? -1 : 1));
   const unreached = sometimes.filter(([, seeds]) => seeds === 0 && replay === undefined);
   const warnings = [
     ...(idle.size > 0 ? [idleWarning(idle, runs.length)] : []),
-    ...(!hadFaults && hasFaults(plan) && replay === undefined ? [noFaults] : []),
+    findings,
     unreached.map(
       ([name]) =>
         `sometimes "${name}" was never true in ${count(runs.length, "seed")}, so that situation is untested.`,
@@ -105,17 +110,38 @@ export async function sweep(
   };
 }
 
-const noFaults =
-  "faults are configured, but none occurred. Shorten their intervals, raise `seconds`, or keep the client running while `sim.faulty` is true.";
+/** What the passing runs have tested, such as `412 operations succeeded, and 23 faults fell among them`. */
+export function coverageText(runs: readonly Run[]): string {
+  const sum = (field: "operations" | "faultsUnderLoad"): number =>
+    runs.reduce((total, run) => total + run[field], 0);
+  return `${count(sum("operations"), "operation")} succeeded, and ${count(sum("faultsUnderLoad"), "fault")} fell during the workload`;
+}
+
+function strictFailure(trial: Trial, findings: readonly string[]): FailedTrial {
+  const problem = {
+    kind: "idle",
+    host: "client",
+    message: `The runs tested too little: ${findings[0]}`,
+    detail: findings
+      .slice(1)
+      .map((text) => `Also, ${text}`)
+      .join("\n"),
+    at: trial.outcome?.simulatedMicros ?? 0,
+    hint: "The option `strict` makes this a failure instead of a warning.",
+  } as const;
+  return { ...trial, problem };
+}
 
 function idleWarning(idle: ReadonlyMap<number, string>, seeds: number): string {
   const first = [...idle.keys()].reduce((a, b) => Math.min(a, b));
   return `${idle.size} of ${count(seeds, "seed")} proved nothing, because ${idle.get(first)} The first is seed ${first}.`;
 }
 
-function idleFailure(trial: Trial, seeds: number): FailedTrial {
+function idleFailure(plan: Plan, trial: Trial, seeds: number): FailedTrial {
   const { idle, inconclusive = "", simulatedMicros = 0 } = trial.outcome ?? {};
-  const hint = `Passing would prove nothing${seeds > 1 ? `, and the other seeds do no better` : ""}.${idle === undefined ? "" : " Check the host names and ports that the client uses."}`;
+  const slowStart = trial.outcome && slowStartHint(plan, trial.outcome);
+  const remedy = slowStart ?? (idle && "Check the host names and ports that the client uses.");
+  const hint = `Passing would prove nothing${seeds > 1 ? `, and the other seeds do no better` : ""}.${remedy === undefined ? "" : ` ${remedy}`}`;
   return {
     ...trial,
     problem: {

@@ -19,7 +19,7 @@ import { isFrame } from "./text.ts";
  * - `hang`: a process never returned to its event loop.
  * - `abort`: the real process that held the run aborted or ran out of memory.
  * - `nondeterminism`: two runs of one seed differ.
- * - `idle`: the client reached no host, or its checks had nothing to judge, in any seed.
+ * - `idle`: the client reached no host, or its checks had nothing to judge, in any seed; or `strict` found the runs empty.
  */
 export type FailureKind = Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle";
 
@@ -92,7 +92,7 @@ function interpret({ plan, turnMsMax }: Config, parameters: Parameters, reply: R
   const { failure } = reply.outcome;
   if (failure?.kind === "exit" && plan.hosts.some(({ name, standIn }) => name === failure.host && standIn))
     return { parameters, outcome: reply.outcome, problem: { ...failure, hint: handlerHint } };
-  const isOfFunction = failure?.kind === "client" && plan.client.source !== undefined;
+  const isOfFunction = failure?.kind === "client" && (plan.client.source ?? plan.setup?.source) !== undefined;
   const remedy = failure?.feature === undefined ? undefined : remedyFor(failure.feature);
   const hint = isOfFunction ? closureHint(`${failure.message}\n${failure.detail}`) : remedy;
   return { parameters, outcome: reply.outcome, problem: failure && { ...failure, hint } };
@@ -198,6 +198,8 @@ export function runOf(outcome: RunOutcome, hasTimeline = true): Run {
     traceHash,
     events,
     simulatedSeconds,
+    operations: outcome.coverage.operations,
+    faultsUnderLoad: outcome.coverage.faultsUnderLoad,
     requests,
     starts,
     faults,

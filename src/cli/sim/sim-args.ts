@@ -26,6 +26,7 @@ export interface RawSimOptions {
   readonly trace?: string;
   readonly decisions?: string;
   readonly replay?: string;
+  readonly strict?: boolean;
   readonly list?: boolean;
   readonly shrink?: boolean;
   readonly shrinkRuns?: string;
@@ -54,6 +55,8 @@ export interface SimArguments {
   readonly many: boolean;
   readonly jobs: number;
   readonly json: boolean;
+  /** Whether runs that have tested next to nothing fail. */
+  readonly isStrict: boolean;
   /** Whether the report of one run lists its settings. */
   readonly settings: boolean;
   readonly trace: string | undefined;
@@ -119,6 +122,7 @@ export function parseRunArguments(raw: RawSimOptions): Omit<SimArguments, "simul
     many,
     jobs: raw.jobs === undefined ? 1 : parseJobs(raw.jobs),
     json: raw.json === true,
+    isStrict: raw.strict === true,
     settings: raw.settings === true,
     trace: raw.trace,
     decisions: raw.decisions,

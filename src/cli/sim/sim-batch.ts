@@ -6,7 +6,7 @@ import type { Interrupt } from "../command/interrupt.ts";
 import { runInWorkers } from "./seed-workers.ts";
 import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
-import { Summary } from "./sim-summary.ts";
+import { exitLowCoverage, Summary } from "./sim-summary.ts";
 import { summaryReport } from "./summary-report.ts";
 import { Untested } from "./untested.ts";
 
@@ -41,9 +41,9 @@ export async function simulateMany(args: SimArguments, interrupt: Interrupt): Pr
       : summaryReport(summary, args, wallMs),
   );
   if (interrupted) return undefined;
-  untested.warn();
+  const isUntested = untested.warn();
   if (args.page !== undefined) await pageOfOne(args, summary, interrupt);
-  return summary.exitCode;
+  return summary.exitCode || (isUntested && args.isStrict ? exitLowCoverage : 0);
 }
 
 /** The page shows the seed that fails earliest, or the first seed if all passed. */

@@ -16,6 +16,7 @@ import { progressOf } from "./run-progress.ts";
 import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { jsonOf, replayCommand, report, verdictExitCodes } from "./sim-report.ts";
 import { simulateSeed } from "./sim-seed.ts";
+import { exitLowCoverage } from "./sim-summary.ts";
 import { isModule } from "./simulation.ts";
 import { Untested } from "./untested.ts";
 
@@ -134,8 +135,8 @@ export async function simulateOne(
     );
   const untested = new Untested(args.plan.overrides);
   untested.add(result);
-  if (seeds === undefined) untested.warn();
-  return verdictExitCodes[result.verdict];
+  const isUntested = seeds === undefined && untested.warn();
+  return isUntested && args.isStrict ? exitLowCoverage : verdictExitCodes[result.verdict];
 }
 
 /** Runs the seed and writes its trace. @returns undefined if interrupted. */

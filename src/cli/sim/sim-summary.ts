@@ -11,7 +11,7 @@ import { enabledFaults } from "./sim-settings.ts";
  * Every run passed, but coverage is too low: a rare situation was never reached, or the median run is below
  * the floor.
  */
-const exitLowCoverage = 6;
+export const exitLowCoverage = 6;
 /** Coverage is enforced from this many seeds on. Fewer may miss something by chance. */
 export const coverageSeedsMin = 500;
 

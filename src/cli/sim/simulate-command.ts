@@ -17,6 +17,7 @@ import { SelfTestError } from "../../simulate/pool.ts";
 import type { Origin } from "../../simulate/report.ts";
 import type { Replay } from "../../simulate/saved-failures.ts";
 import { stepsOf } from "../../simulate/steps.ts";
+import { coverageText } from "../../simulate/sweep.ts";
 import type { FailureKind } from "../../simulate/trial.ts";
 import { fieldsOf, OptionError } from "../../simulate/values.ts";
 import type { Interrupt } from "../command/interrupt.ts";
@@ -140,6 +141,7 @@ async function configure(
     }),
     ...(raw.jobs !== undefined && { jobs: args.jobs }),
     plan: { ...config.plan, duration: args.plan.duration ?? config.plan.duration },
+    isStrict: config.isStrict || args.isStrict,
     shrinkRuns: shrinks ? budget : 0,
     checkDeterminism: config.checkDeterminism || args.plan.checkDeterminism,
   };
@@ -150,6 +152,7 @@ function originOf(scenario: string, { plan }: Config, raw: RawSimOptions): Origi
   const flags = [
     ...(raw.duration === undefined ? [] : ["--duration", raw.duration]),
     ...(raw.override ?? []).flatMap((override) => ["--override", override]),
+    ...(raw.strict === true ? ["--strict"] : []),
     ...(raw.checkDeterminism === true ? ["--check-determinism"] : []),
   ];
   return {
@@ -185,6 +188,7 @@ function passedText({ runs, first }: Result, wallMs: number): string {
   return [
     ...(timeline.length === 0 ? [] : [...timeline, ""]),
     `${verdictText("pass")}  ${what} passed, with ${count(sum("requests"), "HTTP request")}; ${times}${hash}`,
+    `      ${coverageText(runs)}`,
   ].join("\n");
 }
 

@@ -32,7 +32,8 @@ export interface NemesisOptions {
 export class Nemesis<Hosts extends MachineKinds = MachineKinds> implements FaultControls {
   readonly seed: number;
   readonly competitor: FaultControls["competitor"];
-  readonly duration: Micros;
+  /** The time at which the faults end. It moves if they are deferred. */
+  duration: Micros;
   readonly nodes: readonly NodeId[] = [];
   readonly machines: readonly NodeId[];
   readonly groups: readonly GroupId[] = [];

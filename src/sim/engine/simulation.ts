@@ -6,7 +6,7 @@ import { machineFaults } from "../faults/machine/all.ts";
 import { parseOverrides } from "../faults/overrides.ts";
 import { type FaultStarts, startFaults } from "../faults/plan.ts";
 import { addAliasKeys, checkerAliases, withStandardKeys } from "../faults/released-names.ts";
-import { drawSettings, type FaultSettings, healSettings } from "../faults/settings.ts";
+import { drawSettings, type FaultSettings, healSettings, knobPaths } from "../faults/settings.ts";
 import { SeededRandom } from "../world/random.ts";
 import { World } from "../world/world.ts";
 import type { Report } from "./checker.ts";
@@ -45,6 +45,10 @@ export class Simulation {
   onViolation: (() => void) | undefined;
   private readonly injections: Partial<Record<NemesisFault, number>> = {};
   private services: readonly RunningService[] = [];
+  /** Infinity while the faults are deferred. */
+  private faultsEnd: Micros;
+  /** Set by `begin` if the faults are deferred. */
+  private startDeferredFaults: (() => void) | undefined;
   /** What follows the faults. Set by `begin`. */
   private phases: Phase | undefined;
   /** When the phases continue next. It does not depend on how the run is sliced. */
@@ -59,6 +63,7 @@ export class Simulation {
     this.seed = seed;
     this.options = options;
     this.duration = options.duration ?? this.scenario.duration;
+    this.faultsEnd = this.duration;
     this.pollAt = this.duration;
     this.random = new SeededRandom(seed);
     const overrides = parseOverrides(options.overrides ?? {});
@@ -88,6 +93,24 @@ export class Simulation {
     return this.world.scheduler.now;
   }
 
+  /** When the faults end. Infinity until deferred faults have begun. */
+  get faultsEndAt(): Micros {
+    return this.faultsEnd;
+  }
+
+  /** Call it before `begin`. No fault then occurs until `beginFaults` is called, and `duration` counts from then. */
+  deferFaults(): void {
+    this.faultsEnd = Number.POSITIVE_INFINITY;
+    this.pollAt = 0;
+    healSettings(this.world.settings);
+  }
+
+  beginFaults(): void {
+    this.faultsEnd = this.now + this.duration;
+    for (const path of knobPaths) this.world.settings[path] = this.settings[path];
+    this.startDeferredFaults?.();
+  }
+
   /**
    * Starts the machines, the clients and the faults.
    * @param modelFaults the faults that the services add to those of machines.
@@ -97,9 +120,8 @@ export class Simulation {
     this.services = services;
     this.phases = this.afterFaults(nemesis);
     if (this.options.listener !== undefined) this.world.trace.listen(this.options.listener);
-    this.guard(() => {
-      for (const node of nemesis.machines) nemesis.cluster.start(node);
-      for (const service of services) service.start(nemesis);
+    const start = (): void => {
+      nemesis.duration = this.faultsEnd;
       startFaults(
         nemesis,
         { ...machineFaults, ...modelFaults },
@@ -110,6 +132,12 @@ export class Simulation {
         scenario.restrictFault,
       );
       scenario.nemesis?.(nemesis);
+    };
+    this.guard(() => {
+      for (const node of nemesis.machines) nemesis.cluster.start(node);
+      for (const service of services) service.start(nemesis);
+      if (Number.isFinite(this.faultsEnd)) start();
+      else this.startDeferredFaults = start;
     });
   }
 
@@ -168,7 +196,7 @@ export class Simulation {
   }
 
   private *afterFaults(nemesis: Nemesis): Phase {
-    while (this.now < this.duration) yield this.duration;
+    while (this.now < this.faultsEnd) yield this.faultsEnd;
     nemesis.end();
     healSettings(this.world.settings);
     nemesis.cluster.heal();

@@ -77,6 +77,10 @@ it("recovers from crashes, power losses and partitions", () =>
     },
     faults: { crashNode: "4s", powerLoss: "6s", partition: "5s" },
     seeds: 5,
+    // Fail if the runs test next to nothing.
+    strict: true,
+    // The faults begin after this function, which waits until the hosts listen. Create fixtures here.
+    async setup(sim) {},
     // This function runs in the simulation, so it cannot use the variables and imports around it.
     async client(sim) {
       ${request}

@@ -55,6 +55,8 @@ export interface Plan {
   /** The number of metadata servers, `metadata0:2181` and so on. */
   readonly metadata: number;
   readonly client: ClientPlan;
+  /** Runs on the client's machine before the faults. `id` is unique to the call of `simulate`. */
+  readonly setup?: ProgramPlan & { readonly id: string };
   /** Real directories that every process sees at the same path. Changes stay on the simulated disk. */
   readonly mounts: readonly string[];
   /** How long faults are injected. */
@@ -218,8 +220,29 @@ export type TimelineEvent =
       readonly isRoutine?: boolean;
     };
 
+/** How much a run has tested. */
+export interface Coverage {
+  /** The client's requests, queries or operations that succeeded. */
+  readonly operations: number;
+  /** The faults after the first of them, while the client kept sending. */
+  readonly faultsUnderLoad: number;
+  /** Whether the client has called `sim.clients`. */
+  readonly hasLoops: boolean;
+  /** The repeated faults that occurred. */
+  readonly injected: readonly string[];
+  /** When each host first listened. */
+  readonly listenedAt: ReadonlyMap<string, Micros>;
+  /** The hosts whose process has exited by itself. */
+  readonly exited: readonly string[];
+  /** The hosts, other than databases, that changed a file. */
+  readonly diskWriters: readonly string[];
+}
+
 export interface RunOutcome {
   readonly seed: number;
+  /** When the setup ended; 0 without one. */
+  readonly faultsBeganAt: Micros;
+  readonly coverage: Coverage;
   readonly failure: Failure | undefined;
   /** What the client returned, and when. */
   readonly returned: { readonly value: unknown; readonly at: Micros } | undefined;
@@ -270,11 +293,13 @@ export interface Queries {
 }
 
 /** The client's view of the simulation. Faults that it injects last until it ends them. */
-export interface Simulation<Data = unknown> extends Assertions, Queries, Workloads {
+export interface Simulation<Data = unknown, Prepared = unknown> extends Assertions, Queries, Workloads {
   readonly seed: number;
   /** A copy of the option `data`. */
   readonly data: Data;
-  /** True until the time for random faults is over. All hosts are then restarted and the network heals. */
+  /** A copy of what `setup` returned. */
+  readonly prepared: Prepared;
+  /** True from the end of `setup` until the time for random faults is over. All hosts are then restarted and the network heals. */
   readonly faulty: boolean;
   /** Waits for simulated time. */
   sleep(ms: number): Promise<void>;

@@ -5,7 +5,16 @@ function warningsOf(overrides, ...runs): string {
   const untested = new Untested(overrides);
   const settings = { "nemesis.staleTermResponses": 1, "nemesis.crashNode": 1 };
   for (const run of runs)
-    untested.add({ verdict: "pass", acked: 9, nodes: 3, machines: 3, disturbances: {}, settings, ...run });
+    untested.add({
+      verdict: "pass",
+      acked: 9,
+      nodes: 3,
+      machines: 3,
+      disturbances: {},
+      faults: { loss: 1 },
+      settings,
+      ...run,
+    });
   const { write } = process.stderr;
   let printed = "";
   process.stderr.write = (text) => {
@@ -26,6 +35,10 @@ describe("a simulation that passes without testing what was asked", () => {
     expect(warningsOf({ "nemesis.crashNode": "2s" }, {})).to.include("crashNode was never injected");
     expect(warningsOf({ "nemesis.crashNode": "2s" }, {}, { disturbances: { crashNode: 1 } })).to.equal("");
     expect(warningsOf({ "nemesis.crashNode": "0" }, {})).to.equal("");
+  });
+
+  it("warns if most runs end before any fault", () => {
+    expect(warningsOf({}, {}, { faults: {} }, { faults: {} })).to.include("no fault occurred in 2 of 3");
   });
 
   it("warns of runs in which no operation succeeded", () => {

@@ -16,6 +16,15 @@ export interface Database {
   ended(how: CrashKind): void;
   /** Called between two turns, even while the host is down. After the run, no process is alive and no timer fires. */
   query(query: Query, done: (result: QueryResult) => void, onWait?: WaitListener): void;
+  /** Set if later runs can start with the data of this one. Use it after the run. */
+  readonly image?: DatabaseImage;
+}
+
+export interface DatabaseImage {
+  /** Equal for equal data. */
+  digest(): string;
+  /** Keeps the data for the runs whose `preparation` names it. No query may follow. */
+  save(name: string): void;
 }
 
 export interface DatabaseModule {

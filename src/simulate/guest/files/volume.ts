@@ -60,12 +60,13 @@ export class Volume {
   readonly root: Directory;
   /** Directories whose contents are up to the program. It adds those that it creates elsewhere. */
   readonly ownDirectories: string[];
-  readonly watches: Watches = new Watches();
+  readonly watches: Watches;
   private readonly inodes = new WeakMap<DirectoryNode, Inode>();
   private inodeCount = 1;
 
   constructor(host: Host) {
     this.host = host;
+    this.watches = new Watches(() => host.timeline.diskWriters.add(host.name));
     this.ownDirectories = [host.program.cwd, "/tmp", "/proc/self/fd", ...host.mounts];
     this.root = this.newDirectory(0o755, initialTimeMs, host.disk.tree.directory("/"));
   }

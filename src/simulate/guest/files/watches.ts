@@ -14,8 +14,15 @@ export interface Watch {
 /** The files and directories that a host's process watches. */
 export class Watches {
   readonly all: Set<Watch> = new Set();
+  private readonly onChange: () => void;
+
+  /** @param onChange is called for every change, watched or not. */
+  constructor(onChange: () => void) {
+    this.onChange = onChange;
+  }
 
   notify(inode: Watched, event: WatchEvent, name?: string): void {
+    this.onChange();
     for (const watch of this.all) if (watch.inode === inode) watch.notify(event, name);
   }
 

@@ -10,6 +10,8 @@ export interface RecorderPorts {
   readonly effects: typeof Effects;
   readonly checkLinearizable: typeof checkLinearizable;
   now(): Moment;
+  /** Called for each operation whose outcome is `ok`. */
+  succeeded(): void;
   copy<Value>(value: Value): Value;
   /** @returns the function that completes the check. */
   beginCheck(): (verdict: Verdict | undefined) => void;
@@ -33,6 +35,7 @@ export function createHistory(ports: RecorderPorts, options: HistoryOptions): Hi
     const answer = await requests.send(type, send, options);
     if (type === "compareAndSet" && answer.outcome === "ok" && typeof answer.result !== "boolean")
       throw new TypeError("The request of compareAndSet must return true, false or a Response.");
+    if (answer.outcome === "ok") ports.succeeded();
     const isChecked = type !== "add" && type !== "write";
     // The history keeps a copy, because the caller may modify what it has read.
     Object.assign(operation, isChecked ? copy(answer) : answer, { end: now() });

@@ -1,6 +1,6 @@
 import { MachineKinds } from "../../../sim/engine/machine-kinds.ts";
 import { Nemesis } from "../../../sim/engine/nemesis.ts";
-import type { RunOptions } from "../../../sim/engine/scenario.ts";
+import type { RunOptions, Scenario } from "../../../sim/engine/scenario.ts";
 import type { Role } from "../../../sim/engine/service.ts";
 import { ServiceRun } from "../../../sim/engine/service-run.ts";
 import { Simulation } from "../../../sim/engine/simulation.ts";
@@ -9,8 +9,14 @@ import { scenarioOf } from "./scenario.ts";
 
 /** Begins the simulation of a plan. Only a plan with metadata servers loads them, and the model of their log. */
 export async function beginRun(state: RunState, seed: number, options: RunOptions): Promise<Simulation> {
+  const create = (scenario: Scenario): Simulation => {
+    const run = new Simulation(scenario, seed, options);
+    if (state.preparation !== undefined) run.deferFaults();
+    state.simulation = run;
+    return run;
+  };
   if (state.plan.metadata === 0) {
-    const run = new Simulation(scenarioOf(state), seed, options);
+    const run = create(scenarioOf(state));
     const machines = new MachineKinds(run.world, run.report);
     state.machines = machines;
     const service = new ServiceRun(run, machines);
@@ -25,7 +31,7 @@ export async function beginRun(state: RunState, seed: number, options: RunOption
     createNode: (spec, ports) => metadataServer(spec, ports, (application) => application),
     groups: [metadataGroup],
   };
-  const run = new Simulation(scenarioOf(state, { metadata }), seed, options);
+  const run = create(scenarioOf(state, { metadata }));
   state.machines = new LogRun(run).cluster;
   return run;
 }

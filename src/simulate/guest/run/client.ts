@@ -1,9 +1,10 @@
 import { deserialize, serialize } from "node:v8";
 import { calmSettings } from "../../../sim/faults/settings.ts";
 import { DiskWorld } from "../../../sim/world/disk.ts";
-import type { GuestEvents } from "../guest.ts";
+import type { GuestEvents, Host } from "../guest.ts";
 import { describeError } from "../process/error-text.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
+import type { ProgramPlan } from "../protocol.ts";
 import { controlsOf } from "./controls.ts";
 import { freeNames } from "./free-names.ts";
 import type { RunState } from "./run-state.ts";
@@ -12,9 +13,19 @@ import { clientName } from "./timeline.ts";
 
 const clientIp = "10.0.0.1";
 
+type Role = "setup" | "client";
+
+interface ClientProgram {
+  readonly run: RunState;
+  readonly supervisors: ReadonlyMap<string, Supervisor>;
+  readonly role: Role;
+  readonly program: ProgramPlan;
+  returned(value: unknown): void;
+}
+
 /**
  * Creates the client's machine, which no crash or disk fault affects.
- * @returns a function that starts its process.
+ * @returns a function that starts the setup, if there is one, and then the client. Each is a process of its own.
  */
 export function createClient(run: RunState, supervisors: ReadonlyMap<string, Supervisor>): () => void {
   const { world, plan } = run;
@@ -23,20 +34,42 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
   world.network.assignAddress(`${clientIp}:0`, process);
   run.peers.set(clientName, { ip: clientIp, process });
 
+  let disk: DiskWorld | undefined;
+  const start = (role: Role, program: ProgramPlan, returned: (value: unknown) => void): void => {
+    disk ??= new DiskWorld(world.scheduler, process, { ...world, settings: calmSettings() });
+    runProgram({ run, supervisors, role, program, returned }, run.hostOf(clientName, program, disk));
+  };
+  const startClient = (): void =>
+    start("client", plan.client, (value) => {
+      run.returned = { value, at: run.now };
+    });
+  const { setup } = plan;
+  if (setup === undefined) return startClient;
+  return () =>
+    start("setup", setup, (value) =>
+      run.after(0, () => {
+        run.prepared = value;
+        run.endSetup();
+        startClient();
+      }),
+    );
+}
+
+function runProgram({ run, supervisors, role, program, returned }: ClientProgram, host: Host): void {
   const fail = (text: string, detail: string): void => {
-    run.fail("client", clientName, `The client ${text}`, detail);
+    run.fail("client", clientName, `The ${role} ${text}`, detail);
   };
   const threw = (error: ReturnType<typeof describeError>): void =>
     fail(`threw ${error.message}`, error.detail);
   let isScript = true;
   const exited: GuestEvents["exited"] = (code, error) => {
     if (error !== undefined) threw(error);
-    else if (code === 0 && isScript) run.returned = { value: undefined, at: run.now };
+    else if (code === 0 && isScript) returned(undefined);
     else fail(`exited with code ${code} before it returned`, "");
   };
   const onReturned = (guest: GuestProcess, value: unknown): void => {
     // A client catches the errors of its requests, and so also those of a variable from its test file.
-    const unknown = freeNames(plan.client.source ?? "").find((name) => !(name in guest.realm.global));
+    const unknown = freeNames(program.source ?? "").find((name) => !(name in guest.realm.global));
     if (unknown !== undefined)
       fail("refers to a variable that it cannot reach", `ReferenceError: ${unknown} is not defined`);
     if (run.pendingChecks > 0)
@@ -44,7 +77,7 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
     if (run.pendingLoops > 0)
       fail("returned before sim.clients had completed a step", "Is an `await` missing?");
     try {
-      if (guest.alive) run.returned = { value: copyOf(value), at: run.now };
+      if (guest.alive) returned(copyOf(value));
     } catch (error) {
       const { message } = describeError(error);
       const hint = message.includes("Promise") ? " Is an `await` missing?" : "";
@@ -53,25 +86,21 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
     guest.atTurnEnd(() => run.retire(guest));
   };
 
-  return () => {
-    const disk = new DiskWorld(world.scheduler, process, { ...world, settings: calmSettings() });
-    const host = run.hostOf(clientName, plan.client, disk);
-    const events = run.eventsOf(clientName, { exited, listening: () => undefined });
-    const guest = run.spawn(host, world.clock(process), events);
-    guest.start(plan.client.source, ({ default: main }) => {
-      // A module that exports no function is a script, which ends when its process exits.
-      if (typeof main !== "function") return;
-      isScript = false;
-      // A test runner would keep the process alive too, so unreferenced timers fire.
-      guest.ref();
-      const result = main(controlsOf(run, guest, supervisors));
-      guest.realm.when(
-        result,
-        (value) => onReturned(guest, value),
-        (error) => guest.alive && threw(describeError(error)),
-      );
-    });
-  };
+  const events = run.eventsOf(clientName, { exited, listening: () => undefined });
+  const guest = run.spawn(host, run.world.clock(host.process), events);
+  guest.start(program.source, ({ default: main }) => {
+    // A module that exports no function is a script, which ends when its process exits.
+    if (typeof main !== "function") return;
+    isScript = false;
+    // A test runner would keep the process alive too, so unreferenced timers fire.
+    guest.ref();
+    const result = main(controlsOf(run, guest, supervisors));
+    guest.realm.when(
+      result,
+      (value) => onReturned(guest, value),
+      (error) => guest.alive && threw(describeError(error)),
+    );
+  });
 }
 
 /** These keep their state in private fields, so they would silently be copied as empty objects. */

@@ -36,13 +36,14 @@ export function controlsOf(
     act: (node: NodeId, done: () => void) => void,
   ): Promise<void> => {
     const node = checked(method, host, cluster.machines);
+    if (method !== "resume" && method !== "freeDisk") run.timeline.activity.scriptedFaults.push(run.now);
     return new realm.Promise((resolve) => {
       const done = client.scoped(() => resolve());
       run.after(0, () => act(node, () => client.later(0, done)));
     });
   };
 
-  const methods: Omit<Simulation, "seed" | "data" | "faulty"> = {
+  const methods: Omit<Simulation, "seed" | "data" | "prepared" | "faulty"> = {
     ...createAssertions(run, client),
     ...createWorkloads(run, client),
     query: createQuery(run, client),
@@ -114,6 +115,7 @@ export function controlsOf(
       const other = namesOf(otherSide ?? cluster.machines).filter((name) => !one.includes(name));
       if (one.length === 0 || other.length === 0)
         throw invalid('sim.partition: one side is empty. To cut off the client, pass ["client"] as a side.');
+      run.timeline.activity.scriptedFaults.push(run.now);
       return realm.adopt({ heal: realm.own(partition(run, one, other)) });
     },
   };
@@ -121,8 +123,9 @@ export function controlsOf(
   const sim = realm.adopt({
     seed: run.world.seed,
     data: deserialize(serialize(run.plan.client.data)),
+    prepared: deserialize(serialize(run.prepared)),
     ...Object.fromEntries(Object.entries(methods).map(([name, method]) => [name, realm.own(method)])),
   });
-  const faulty = { get: () => run.now < run.duration, enumerable: true };
+  const faulty = { get: () => run.isFaulty, enumerable: true };
   return Object.defineProperty(sim, "faulty", faulty) as Simulation;
 }

@@ -4,6 +4,7 @@ import type { Clock } from "../../../core/io/clock.ts";
 import { posixPath } from "../../../prod/base/platform.ts";
 import type { Machines } from "../../../sim/engine/machines.ts";
 import type { ServiceWorld } from "../../../sim/engine/service.ts";
+import type { Simulation } from "../../../sim/engine/simulation.ts";
 import type { DiskWorld } from "../../../sim/world/disk.ts";
 import type { SimProcess } from "../../../sim/world/process.ts";
 import type { World } from "../../../sim/world/world.ts";
@@ -14,13 +15,16 @@ import { GuestProcess } from "../process/guest-process.ts";
 import type { Failure, Plan, ProgramPlan, RunOutcome } from "../protocol.ts";
 import { assertionsKey, createAssertions } from "./assertions.ts";
 import { declaredNames } from "./declared-names.ts";
-import { Timeline } from "./timeline.ts";
+import type { Preparation } from "./preparation.ts";
+import { clientName, Timeline } from "./timeline.ts";
 
 /** What the hosts and the client of one run share. */
 export class RunState {
   readonly plan: Plan;
-  /** How long faults are injected. */
-  readonly duration: Micros;
+  /** Set if the plan has a setup. */
+  readonly preparation: Preparation | undefined;
+  /** A trial start runs neither the setup nor the client, and ends once the hosts listen. */
+  readonly isTrialStart: boolean;
   readonly timeline: Timeline = new Timeline(() => this.now);
   readonly peers: Map<string, { readonly ip: string; readonly process: SimProcess }> = new Map();
   failure: Failure | undefined;
@@ -32,20 +36,32 @@ export class RunState {
   pendingChecks = 0;
   /** Whether each `sometimes` has been reached. */
   readonly sometimes: Map<string, boolean> = new Map();
+  /** What the setup returned. */
+  prepared: unknown;
+  faultsBeganAt: Micros = 0;
+  readonly listenedAt: Map<string, Micros> = new Map();
+  readonly exited: Set<string> = new Set();
   starts = 0;
   isOver = false;
   /** The process that ran last. */
   current: GuestProcess | undefined;
   /** These are set while the run is constructed, before its first event. */
+  simulation: Simulation | undefined;
   service: ServiceWorld | undefined;
   machines: Machines | undefined;
   readonly onTurn: (host: string, at: Micros) => void;
   private readonly running = new Set<GuestProcess>();
   private retired: GuestProcess[] = [];
 
-  constructor(plan: Plan, duration: Micros, onTurn: (host: string, at: Micros) => void) {
+  constructor(
+    plan: Plan,
+    onTurn: (host: string, at: Micros) => void,
+    preparation?: Preparation,
+    isTrialStart = false,
+  ) {
     this.plan = plan;
-    this.duration = duration;
+    this.preparation = preparation;
+    this.isTrialStart = isTrialStart;
     this.onTurn = onTurn;
   }
 
@@ -59,6 +75,26 @@ export class RunState {
 
   get now(): Micros {
     return this.world.scheduler.now;
+  }
+
+  /** Infinity during the setup. */
+  get faultsEndAt(): Micros {
+    return required(this.simulation, "the run has been constructed").faultsEndAt;
+  }
+
+  get isInSetup(): boolean {
+    return this.faultsEndAt === Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether random faults are injected now. */
+  get isFaulty(): boolean {
+    return !this.isInSetup && this.now < this.faultsEndAt;
+  }
+
+  endSetup(): void {
+    this.faultsBeganAt = this.now;
+    this.timeline.endSetup();
+    this.simulation?.beginFaults();
   }
 
   /** Runs `act` as an event of the world, outside of any process. */
@@ -102,7 +138,7 @@ export class RunState {
         if (!this.sometimes.has(name)) this.sometimes.set(name, false);
     };
     this.running.add(guest);
-    if (host.program !== this.plan.client) this.starts += 1;
+    if (host.name !== clientName) this.starts += 1;
     return guest;
   }
 

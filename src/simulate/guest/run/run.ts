@@ -9,11 +9,14 @@ import { resetSharedBuffers } from "../process/shared-buffers.ts";
 import { routeHooks } from "../process/thread-hooks.ts";
 import type { RunOutcome, RunRequest } from "../protocol.ts";
 import { beginRun } from "./begin.ts";
+import { prepare, startWithin } from "./preparation.ts";
 import { RunState } from "./run-state.ts";
 import { clientName, type Timeline } from "./timeline.ts";
 
 /** After the faults, hosts get at least this long to show that they can start from what is on their disks. */
 const recoveryTime: Micros = second;
+/** Not one that users pick: a run with the same seed would generate the ids that the reused databases already hold. */
+const trialStartSeed = 7_919_104_729_015;
 
 /**
  * Simulates one seed. Only one run may be in progress in a process.
@@ -23,8 +26,15 @@ export async function runPlan(
   request: RunRequest,
   onTurn: (host: string, at: Micros) => void = () => undefined,
 ): Promise<RunOutcome> {
-  const { plan, seed, decisions = "record", until, ...attempt } = request;
-  const state = new RunState(plan, attempt.duration ?? plan.duration, onTurn);
+  const { plan } = request;
+  const preparation = await prepare(plan, (tried) =>
+    simulate({ plan, seed: trialStartSeed }, new RunState(plan, onTurn, tried, true)),
+  );
+  return simulate(request, new RunState(plan, onTurn, preparation));
+}
+
+async function simulate(request: RunRequest, state: RunState): Promise<RunOutcome> {
+  const { plan: _, seed, decisions = "record", until, ...attempt } = request;
   const { timeline } = state;
   await openDatabases(state);
   const run = await beginRun(state, seed, {
@@ -48,6 +58,16 @@ export async function runPlan(
   if (result.violation !== undefined) failInSimulator(state, result.violation);
   return {
     seed,
+    faultsBeganAt: state.faultsBeganAt,
+    coverage: {
+      ...timeline.activity.coverage(result.decisions ?? []),
+      injected: Object.keys(result.disturbances),
+      listenedAt: state.listenedAt,
+      exited: [...state.exited],
+      diskWriters: [...timeline.diskWriters].filter(
+        (host) => host !== clientName && !timeline.databases.has(host),
+      ),
+    },
     failure: state.failure,
     returned: state.returned,
     idle: idleReason(timeline.client),
@@ -72,15 +92,18 @@ export async function runPlan(
 
 async function drive(run: Simulation, state: RunState): Promise<void> {
   const hasFaults = knobPaths.some((path) => isNemesisKnob(path) && run.settings[path] > 0);
-  const earliestEnd = hasFaults ? run.duration + recoveryTime : 0;
+  const earliestEnd = (): Micros => (hasFaults && !state.isTrialStart ? run.faultsEndAt + recoveryTime : 0);
   const { clientWithin } = state.plan;
-  while (state.failure === undefined && !(state.returned !== undefined && run.now >= earliestEnd)) {
+  while (state.failure === undefined && !(state.returned !== undefined && run.now >= earliestEnd())) {
     state.current = undefined as RunState["current"];
     if (run.advance(1)) return;
     if (state.current !== undefined && state.current.http2.sessions > 0) await settleHttp2(state.current);
     state.disposeRetired();
-    if (state.returned === undefined && run.now > run.duration + clientWithin) {
-      const message = `The client had not returned ${clientWithin / second} s after the faults ended`;
+    const deadline = (state.isInSetup ? 2 * startWithin : run.faultsEndAt) + clientWithin;
+    if (state.returned === undefined && run.now > deadline) {
+      const message = state.isInSetup
+        ? `The setup had not returned after ${deadline / second} s`
+        : `The client had not returned ${clientWithin / second} s after the faults ended`;
       const remedy =
         state.pendingChecks > 0
           ? "checkNoLostWrites was still reading, one key at a time. Pass it an array of keys"

@@ -5,6 +5,7 @@ import type { Role, ServiceWorld, SimService } from "../../../sim/engine/service
 import { createClient } from "./client.ts";
 import { targetedControls } from "./fault-targets.ts";
 import { partitionClient } from "./partitions.ts";
+import { startWithin } from "./preparation.ts";
 import type { RunState } from "./run-state.ts";
 import { Supervisor } from "./supervisor.ts";
 
@@ -56,9 +57,15 @@ function createService(run: RunState, service: ServiceWorld, modelRoles: SimServ
       const startClient = createClient(run, supervisors);
       let starting = supervisors.size + 1;
       const onReady = (): void => {
-        if (--starting === 0) startClient();
+        if (--starting > 0) return;
+        if (run.isTrialStart) run.returned = { value: undefined, at: run.now };
+        else startClient();
       };
-      for (const supervisor of supervisors.values()) supervisor.whenListening(onReady);
+      for (const [name, supervisor] of supervisors)
+        supervisor.whenListening(
+          onReady,
+          run.preparation?.listeners.includes(name) ? startWithin : undefined,
+        );
       run.after(0, onReady);
     },
   };

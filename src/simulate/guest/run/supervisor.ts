@@ -40,14 +40,18 @@ export class Supervisor {
   }
 
   /** Calls `ready` in an event of its own, once the process listens or has had time to. */
-  whenListening(ready: () => void): void {
+  whenListening(ready: () => void, within: Micros = listenWithin): void {
     let isCalled = false;
     const once = (): void => {
       if (!isCalled) ready();
       isCalled = true;
     };
-    this.run.after(this.isListening ? 0 : listenWithin, once);
+    this.run.after(this.isListening ? 0 : within + Math.max(0, this.startsAt - this.run.now), once);
     this.waiting.push(once);
+  }
+
+  private get startsAt(): Micros {
+    return this.run.preparation?.reuse?.at ?? 0;
   }
 
   /** One start of the process. */
@@ -66,8 +70,13 @@ export class Supervisor {
         if (plan.isSpared === true) run.cluster.diskOf(node).settings = sparedDisk;
         this.host ??= run.hostOf(plan.name, plan, run.cluster.diskOf(node));
         done();
-        guest = run.spawn(this.host, clock, events);
-        this.startProgram(guest);
+        const { host } = this;
+        const spawn = (): void => {
+          guest = run.spawn(host, clock, events);
+          this.startProgram(guest);
+        };
+        if (run.now < this.startsAt) clock.at(clock.monotonic() + this.startsAt - run.now, spawn);
+        else spawn();
       },
       stop: (done) => {
         const stopping = guest;
@@ -100,6 +109,7 @@ export class Supervisor {
         `listens on port ${port} of localhost only, which other hosts cannot reach`,
       );
     if (port <= 0xffff) run.timeline.listened(plan.name, port);
+    if (!run.listenedAt.has(plan.name)) run.listenedAt.set(plan.name, run.now);
     this.isListening = true;
     for (const ready of this.waiting.splice(0)) run.after(0, ready);
   }
@@ -123,6 +133,7 @@ export class Supervisor {
       return run.fail("exit", name, `${name} exited with code ${code}${cause}`, error?.detail ?? hint);
     }
     run.timeline.note(name, `exits with code ${code}${cause}`);
+    run.exited.add(name);
     run.cluster.exited(name as NodeId);
     if (run.now - startedAt > restartDelayMax) this.restartDelay = restartDelayMin;
     run.after(this.restartDelay, () => run.cluster.start(name as NodeId));

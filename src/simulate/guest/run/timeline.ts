@@ -1,5 +1,6 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { HttpExchange, RunOutcome, Statement, TimelineEvent } from "../protocol.ts";
+import { Activity } from "./activity.ts";
 
 /** Older logs and requests are dropped when there are twice this many events. */
 const eventsKept = 10_000;
@@ -27,8 +28,11 @@ export class Timeline {
     answers: 0,
     successes: 0,
   };
+  activity: Activity = new Activity();
   /** The hosts whose traffic is recorded as statements. */
   readonly databases: Set<string> = new Set();
+  /** The hosts that have changed a file or a directory. */
+  readonly diskWriters: Set<string> = new Set();
   readonly now: () => Micros;
   private events: TimelineEvent[] = [];
   /** Kept apart, so that they do not displace the other events. */
@@ -44,6 +48,13 @@ export class Timeline {
   /** In the order of time. */
   all(): TimelineEvent[] {
     return [...this.events, ...this.writes, ...this.statements].sort((a, b) => a.at - b.at);
+  }
+
+  /** What the setup has achieved does not count for the client. */
+  endSetup(): void {
+    Object.assign(this.client, { connections: 0, answers: 0, successes: 0 });
+    this.activity = new Activity();
+    this.note(clientName, "completes the setup");
   }
 
   log(host: string, stream: "stdout" | "stderr", line: string): void {
@@ -109,7 +120,9 @@ export class Timeline {
     if (status !== undefined) this.requests += 1;
     if (host !== clientName) return;
     this.client.answers += 1;
-    if (status === undefined || status < 400) this.client.successes += 1;
+    if (status !== undefined && status >= 400) return;
+    this.client.successes += 1;
+    this.activity.answers.add(this.now());
   }
 
   missing(host: string, path: string): void {

@@ -17,9 +17,10 @@ export function createWorkloads(run: RunState, client: Guest): Workloads {
     realm,
     createRequests,
   )({
-    isFaulty: () => run.now < run.duration,
+    isFaulty: () => run.isFaulty,
     countPendingLoops(change) {
       run.pendingLoops += change;
+      if (change > 0) run.timeline.activity.beginLoops();
     },
     noteUnsent(text) {
       run.timeline.dialled(host);
@@ -34,6 +35,7 @@ export function createWorkloads(run: RunState, client: Guest): Workloads {
     checkLinearizable: (operations, model) =>
       checkLinearizable(operations, model, () => run.onTurn(host, run.now)),
     now: () => realm.adopt({ micros: run.now, order: order++ }),
+    succeeded: () => run.timeline.activity.operations.add(run.now),
     copy: (value) => (typeof value === "object" ? realm.adopt(deserialize(serialize(value))) : value),
     beginCheck: () => {
       const frames = callerFrames(client);

@@ -6,7 +6,8 @@ import { epoch } from "../../../../sim/world/world.ts";
 import type { Guest } from "../../guest.ts";
 import type { DatabaseFault, HostPlan, Query, QueryResult } from "../../protocol.ts";
 import type { RunState } from "../../run/run-state.ts";
-import { type Database, DatabaseSetupError, type WaitListener } from "../database.ts";
+import { type Database, type DatabaseImage, DatabaseSetupError, type WaitListener } from "../database.ts";
+import { digestOf } from "./digest.ts";
 import { DirectSession } from "./direct-session.ts";
 import { describeFailure, Link, type LinkFailure } from "./link.ts";
 import { Listener } from "./listener.ts";
@@ -24,7 +25,7 @@ export function openDatabase(run: RunState, host: HostPlan): Database {
   const plan = host.database?.settings as PostgresPlan;
   const server = run.plan.hosts.filter(({ database }) => database?.kind === "postgres").indexOf(host);
   const setupError = (reason: string): Error => new DatabaseSetupError(`hosts.${host.name}: ${reason}`);
-  let reply = callThread({ type: "reset", server, plan });
+  let reply = callThread({ type: "reset", server, plan, image: run.preparation?.reuse?.image });
   if (reply.type === "no-template") {
     const link = new Link(server, {
       now: () => ({ monotonic: 0, wall: epoch }),
@@ -42,6 +43,7 @@ export function openDatabase(run: RunState, host: HostPlan): Database {
 }
 
 class PostgresHost implements Database {
+  readonly image: DatabaseImage;
   private readonly run: RunState;
   private readonly host: HostPlan;
   private readonly plan: PostgresPlan;
@@ -65,6 +67,16 @@ class PostgresHost implements Database {
       seed: (session) => run.world.random.stream(`postgres(${host.name})`).draw(session),
       failed: (failure, peer) => this.fail(failure, peer?.host ?? host.name),
     });
+    this.image = {
+      digest: () =>
+        digestOf((statement, database) =>
+          this.queryAfterRun({ host: host.name, statement, parameters: [] }, database),
+        ),
+      save: (image) => {
+        const reply = callThread({ type: "save-template", server, image });
+        if (reply.type === "failed") throw new DatabaseSetupError(`hosts.${host.name}: ${reply.message}`);
+      },
+    };
   }
 
   start(guest: Guest): void {
@@ -131,13 +143,13 @@ class PostgresHost implements Database {
     this.spareSession = session;
   }
 
-  private queryAfterRun({ statement, parameters }: Query): QueryResult {
+  private queryAfterRun({ statement, parameters }: Query, database = this.plan.database): QueryResult {
     const { link } = this;
     // Nothing would release the locks of open transactions any more.
     const sessions = [...link.peers.keys()];
     link.peers.clear();
     link.send({ type: "terminate", sessions });
-    const offline = new OfflineSession(link, this.plan);
+    const offline = new OfflineSession(link, { ...this.plan, database });
     return conclude(offline.session, offline.query(statement, parameters));
   }
 
@@ -148,10 +160,10 @@ class PostgresHost implements Database {
   }
 
   private occurs(fault: DatabaseFault, caller: string): boolean {
-    const { world, plan, now, duration } = this.run;
+    const { world, plan, isFaulty } = this.run;
     const { name, isSpared } = this.host;
     const probability = plan.databaseFaults?.[fault];
-    if (probability === undefined || isSpared === true || now >= duration) return false;
+    if (probability === undefined || isSpared === true || !isFaulty) return false;
     const subject = `${caller}>${name}`;
     const key = `${fault}(${subject})`;
     const entry = this.faultSites.get(key) ?? {

@@ -51,9 +51,12 @@ export type Effect =
 export type Effects = (readonly [session: SessionId, effect: Effect])[];
 
 /** `server` numbers the PostgreSQL hosts of a run. */
-export type Command = { readonly server: number } & (
-  | { readonly type: "reset"; readonly plan: PostgresPlan }
-  | { readonly type: "save-template" }
+export type Command = {
+  readonly server: number;
+} /** `image` names a saved state to start from, instead of the plan's schema. */ & (
+  | { readonly type: "reset"; readonly plan: PostgresPlan; readonly image: string | undefined }
+  /** With `image`, the server stays down. */
+  | { readonly type: "save-template"; readonly image?: string }
   | { readonly type: "step"; readonly event: ServerEvent; readonly now: Instant }
 );
 

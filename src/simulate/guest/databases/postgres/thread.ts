@@ -23,20 +23,22 @@ const emptyImages = new Map<string, Image>();
 const templates = new Map<string, { readonly image: Image; readonly traits: ReadonlySet<Trait> }>();
 let workspace: Workspace | undefined;
 
-const templateKey = (plan: PostgresPlan): string =>
-  createHash("sha256").update(JSON.stringify(plan)).digest("hex");
+const templateKey = (server: number, plan: PostgresPlan, image: string | undefined): string =>
+  image === undefined
+    ? createHash("sha256").update(JSON.stringify(plan)).digest("hex")
+    : `${image} ${server}`;
 
 function endRun(server: number): void {
   runs.get(server)?.mailbox.close();
   runs.delete(server);
 }
 
-async function reset(server: number, cluster: Cluster, plan: PostgresPlan): Promise<Reply> {
+async function reset(server: number, cluster: Cluster, plan: PostgresPlan, image?: string): Promise<Reply> {
   endRun(server);
   const installation = `${plan.bin} ${plan.locale}`;
   const empty = emptyImages.get(installation) ?? (await cluster.initialize(plan));
   emptyImages.set(installation, empty);
-  const template = templates.get(templateKey(plan));
+  const template = templates.get(templateKey(server, plan, image));
   await cluster.start(plan, template?.image ?? empty);
   const admin = await cluster.administer(monitorDatabase);
   const { database = "postgres" } = plan;
@@ -51,13 +53,16 @@ async function execute(command: Command): Promise<Reply> {
   workspace ??= new Workspace();
   clusters[server] ??= new Cluster(workspace, `${server}`);
   const cluster = clusters[server];
-  if (command.type === "reset") return reset(server, cluster, command.plan);
+  if (command.type === "reset") return reset(server, cluster, command.plan, command.image);
   const run = required(runs.get(server), "the server has been reset");
   if (command.type === "step") return { type: "done", effects: await run.step(command.event, command.now) };
   endRun(server);
-  templates.set(templateKey(run.plan), { image: await cluster.capture(), traits: run.traits });
+  templates.set(templateKey(server, run.plan, command.image), {
+    image: await cluster.capture(),
+    traits: run.traits,
+  });
   for (const key of [...templates.keys()].slice(0, -templatesMax)) templates.delete(key);
-  return reset(server, cluster, run.plan);
+  return command.image === undefined ? reset(server, cluster, run.plan) : { type: "done", effects: [] };
 }
 
 port.on("message", async (command: Command) => {
