@@ -29,6 +29,8 @@ import { ServerSlot } from "./server-slot.ts";
 import type { TestCluster, TestService } from "./start-cluster.ts";
 
 const raftRoles = { log: "log", metadata: "metadata", brokers: "broker" } as const;
+/** It has no rival, and would otherwise wait for half a second at each start. */
+const soleVoterTiming = { heartBeatTimeIntervalMs: 25, electionTimeoutMsMin: 50, electionTimeoutMsMax: 50 };
 const waitMsMax = 30_000;
 const pollMs = 10;
 
@@ -95,16 +97,13 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
 
   /** Also waits until each member of a new group votes, so that the test can stop any of them. */
   private async startServers(servers: readonly LocalServer[]): Promise<void> {
-    const { directory } = this;
-    const { application } = this.plan;
-    const slots = servers.map(
-      (server) =>
-        new ServerSlot(server, {
-          directory,
-          application,
-          logger: this.logger.child({ server: server.name }),
-        }),
-    );
+    const { application, nodes } = this.plan;
+    const slots = servers.map((server) => {
+      const logger = this.logger.child({ server: server.name });
+      const isSoleVoter = nodes === 1 && Object.values<Role>(raftRoles).includes(server.role);
+      const settings = { ...server.settings, ...(isSoleVoter && soleVoterTiming) };
+      return new ServerSlot({ ...server, settings }, { directory: this.directory, application, logger });
+    });
     this.slots.push(...slots);
     await Promise.all(slots.map((slot) => slot.start()));
     await this.until(
