@@ -2432,6 +2432,7 @@ interface TaskPorts {
 interface TestCluster<P extends Application = Application> {
   readonly peers: string;
   readonly metadata: string;
+  readonly ledgersRoot: string;
   readonly namespace: string;
   readonly nameServers: string;
   readonly brokerProxy: string;
@@ -2453,7 +2454,7 @@ interface TestClusterOptions<P extends Application = Application> {
   readonly logLevel?: "silent" | "error" | "warn" | "info" | "debug";
 }
 
-type TestService = "log" | "metadata" | "streams" | "brokers" | "broker-proxy";
+type TestService = "log" | "events" | "metadata" | "streams" | "brokers" | "broker-proxy";
 
 interface TimedCall<Call> {
   readonly call: Call;

@@ -60,6 +60,7 @@ const runElsewhere = [
   "docs/BACKUP.md", // test/e2e/backup.test.ts, test/e2e/backup-cluster.test.ts
   "docs/COMMANDS.md", // test/e2e/package-check.mjs
   "docs/INSTALLATION.md", // test/e2e/package-check.mjs
+  "docs/TESTING.md", // test/e2e/package-check.mjs
   "docs/DEPLOYMENT.md", // test/e2e/deployment-document.test.ts
   "docs/UPGRADING.md", // test/soak/cluster-upgrade.ts
   "docs/STREAMS.md", // test/e2e/streams.test.ts

@@ -2,8 +2,9 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { startCluster, type TestCluster } from "#prod/testing/start-cluster";
 import { skipLoudly } from "../support/skip.ts";
-import { program, type TestCluster, testCluster } from "./support/cluster.ts";
+import { program } from "./support/cluster.ts";
 import { quorumlog, type Run, run } from "./support/run.ts";
 
 /** Every write fails as on a full disk. */
@@ -16,11 +17,9 @@ describe("e2e: output that cannot be written", function () {
 
   before(async function () {
     if (!fs.existsSync(full)) return skipLoudly(this, `this system has no ${full}`);
-    cluster = await testCluster(1);
-    await cluster.startAll();
-    await cluster.leader(cluster.client());
+    cluster = await startCluster();
   });
-  after(() => cluster?.dispose());
+  after(() => cluster?.close());
 
   const intoFull = (args: readonly string[]): Promise<Run> =>
     run("sh", ["-c", `exec "$0" "$@" > ${full}`, process.execPath, program, ...args], {

@@ -24,10 +24,10 @@ function isFree(port) {
   });
 }
 
-/** The 20 ports of `dev`, and the three of `start` 1000 above; below the range of outgoing connections. */
+/** The 20 ports of `dev`, and the three of `start` 1000 above; below those of all other tests. */
 async function freeBase() {
   for (let step = process.pid; ; step++) {
-    const base = 28_000 + (step % 50) * 20;
+    const base = 10_000 + (step % 45) * 20;
     const wanted = [...Array(20).keys(), 1_000, 1_001, 1_002].map((at) => base + at);
     if ((await Promise.all(wanted.map(isFree))).every(Boolean)) return base;
   }
@@ -181,7 +181,7 @@ function checkTypes(project) {
     "client.ts":
       'import { LogClient } from "quorumlog";\nexport const client: LogClient = new LogClient();\n',
     "all.ts":
-      'import { LogClient } from "quorumlog";\nimport { QuorumServer } from "quorumlog/server";\nimport * as sim from "quorumlog/sim";\nimport { simulate } from "quorumlog/simulate";\nimport * as assertions from "quorumlog/assertions";\nexport const all = [LogClient, QuorumServer, sim, simulate, assertions];\n',
+      'import { LogClient } from "quorumlog";\nimport { QuorumServer } from "quorumlog/server";\nimport { startCluster } from "quorumlog/testing";\nimport * as sim from "quorumlog/sim";\nimport { simulate } from "quorumlog/simulate";\nimport * as assertions from "quorumlog/assertions";\nexport const all = [LogClient, QuorumServer, startCluster, sim, simulate, assertions];\n',
   };
   for (const [file, text] of Object.entries(imports)) {
     fs.writeFileSync(path.join(project, file), text);
@@ -207,23 +207,68 @@ function checkSimulate(project) {
   run("simulate()", process.execPath, ["--enable-source-maps", "simulate.mjs"], { cwd: project });
 }
 
-/** Runs Jest with the configuration from docs/CLIENT.md. */
-function checkJest() {
-  const [, config] = /```js\n(\/\/ jest\.config\.cjs\n[^`]+)```/.exec(
-    fs.readFileSync(path.join(root, "docs/CLIENT.md"), "utf8"),
+/** The files that a page shows, by the name in their first line. */
+function filesIn(page) {
+  const blocks = fs.readFileSync(path.join(root, page), "utf8").matchAll(/```js\n(\/\/ (\S+)\n[^`]+)```/g);
+  return Object.fromEntries([...blocks].map(([, text, name]) => [name, text]));
+}
+
+/**
+ * Runs the tests of docs/TESTING.md, and runner-check.mjs as two parallel files under each test runner. No runner is told
+ * to exit, and Jest has the configurations of the manual.
+ */
+function checkTestRunners() {
+  const where = path.join(folder, "runners");
+  const write = (name, text) => {
+    fs.mkdirSync(path.dirname(path.join(where, name)), { recursive: true });
+    fs.writeFileSync(path.join(where, name), text);
+  };
+  write("package.json", "{}");
+  const tarball = fs.readdirSync(folder).find((name) => name.endsWith(".tgz"));
+  const jest = ["jest@30", "@babel/preset-env@7", "babel-plugin-transform-import-meta@2"];
+  const packages = [`../${tarball}`, ...jest, "mocha@12", "vitest@4"];
+  run("npm install jest mocha vitest", "npm", ["install", "--no-audit", "--no-fund", ...packages], {
+    cwd: where,
+  });
+  const temporary = path.join(where, "tmp");
+  fs.mkdirSync(temporary);
+  const check = (what, args, expected) => {
+    const env = { ...process.env, TMPDIR: temporary, NO_COLOR: "1" };
+    const output = run(what, process.execPath, args, { cwd: where, env, timeout: sessionMsMax });
+    if (!expected.test(output)) throw new Error(`${what} did not run its tests:\n${output}`);
+    const left = fs.readdirSync(temporary).filter((name) => name.startsWith("quorumlog"));
+    if (left.length > 0) throw new Error(`${what} left ${left}`);
+  };
+  const shown = filesIn("docs/TESTING.md");
+  for (const [name, text] of Object.entries(shown)) write(name, text);
+  const nodeTest = ["--test", "--test-reporter=tap"];
+  check("docs/TESTING.md", [...nodeTest, "jobs.test.mjs", "failover.test.mjs"], /^# pass 2$/m);
+
+  const body = fs.readFileSync(path.join(root, "test/e2e/support/runner-check.mjs"), "utf8");
+  const twice = (name, extension, head = "") =>
+    ["a", "b"].map((one) => {
+      write(`${name}/${one}.test.${extension}`, head + body);
+      return `${name}/${one}.test.${extension}`;
+    });
+  check(
+    "node:test",
+    [...nodeTest, ...twice("node", "mjs", 'import { it } from "node:test";\n')],
+    /^# pass 2$/m,
   );
-  const where = path.join(folder, "jest");
-  fs.mkdirSync(where);
-  fs.writeFileSync(path.join(where, "package.json"), "{}");
-  fs.writeFileSync(path.join(where, "jest.config.cjs"), config);
-  fs.writeFileSync(
-    path.join(where, "client.test.js"),
+  const mocha = ["node_modules/mocha/bin/mocha.js", "--timeout", `${sessionMsMax}`];
+  check("Mocha", [...mocha, ...twice("mocha", "mjs")], /2 passing/);
+  const vitest = ["node_modules/vitest/vitest.mjs", "run", "--globals", `--testTimeout=${sessionMsMax}`];
+  check("Vitest", [...vitest, ...twice("vitest", "mjs")], /Tests +2 passed/);
+  const runJest = ["node_modules/jest/bin/jest.js", "--json", `--testTimeout=${sessionMsMax}`];
+  check("Jest with CommonJS", [...runJest, ...twice("commonjs", "js")], /"numPassedTests":2/);
+  const modules = ["--experimental-vm-modules", ...runJest, "--config={}", ...twice("modules", "mjs")];
+  check("Jest with ES modules", modules, /"numPassedTests":2/);
+  write("jest.config.cjs", filesIn("docs/CLIENT.md")["jest.config.cjs"]);
+  write(
+    "client.test.js",
     'import { LogClient } from "quorumlog";\ntest("loads", () => new LogClient().close());\n',
   );
-  const tarball = fs.readdirSync(folder).find((name) => name.endsWith(".tgz"));
-  const packages = [`../${tarball}`, "jest@30", "@babel/preset-env@7"];
-  run("npm install jest", "npm", ["install", "--no-audit", "--no-fund", ...packages], { cwd: where });
-  run("npx jest", "npx", ["jest"], { cwd: where });
+  check("Jest as in docs/CLIENT.md", [...runJest, "client.test.js"], /"numPassedTests":1/);
 }
 
 /**
@@ -291,7 +336,7 @@ try {
   );
   run('import "quorumlog/server"', process.execPath, ["server.js"]);
   checkTypes(folder);
-  checkJest();
+  checkTestRunners();
   checkSources(packed);
   await withCluster(() => {
     run("npx quorumlog log append", "npx", [

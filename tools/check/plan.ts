@@ -172,8 +172,9 @@ export class Plan {
       ...this.shared,
       ...moduleInputs(tree, [packageScript]),
       "text:test/e2e/installed-session.sh",
+      "text:test/e2e/support/runner-check.mjs",
       ...["bin", "conf"].flatMap((folder) => folderInputs(tree, folder)),
-      ...["CLIENT", "COMMANDS", "INSTALLATION"].map((name): Input => `commands:docs/${name}.md`),
+      ...["CLIENT", "COMMANDS", "INSTALLATION", "TESTING"].map((name): Input => `commands:docs/${name}.md`),
     ];
     const commands = this.documents.map((document): Input => `commands:${document}`);
     return {

@@ -11,6 +11,7 @@ import { RemotingClient } from "../broker/remoting-client.ts";
 import { plainAccess } from "../client/cluster-access.ts";
 import type { LocalServer, StartServers } from "./local-server.ts";
 import { local } from "./ports.ts";
+import { imports } from "./sequence.ts";
 
 /** An HTTP port of 0 is disabled. */
 export type LogPorts = readonly (readonly [port: number, httpPort: number])[];
@@ -105,9 +106,9 @@ export async function startStreams(
 }
 
 async function provision(zkServers: string): Promise<void> {
-  const { findBinding } = await import("../../core/stream/binding.ts");
-  const { withMetadata } = await import("../ledger/cluster-tools.ts");
-  const { ensureFormatted, ensureNamespace } = await import("../stream/provision.ts");
+  const { findBinding } = await imports.run(() => import("../../core/stream/binding.ts"));
+  const { withMetadata } = await imports.run(() => import("../ledger/cluster-tools.ts"));
+  const { ensureFormatted, ensureNamespace } = await imports.run(() => import("../stream/provision.ts"));
   await withMetadata(
     { zkServers, zkTimeoutMs },
     async (metadata) => {

@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
+import { EventStore } from "../../core/events/event-store.ts";
 import { checkedObject, checkKeys } from "../client/client-input.ts";
 import type { TestClusterOptions, TestService } from "./start-cluster.ts";
 
@@ -14,6 +15,7 @@ export interface ClusterPlan {
 
 const included: { readonly [service in TestService]: readonly TestService[] } = {
   log: [],
+  events: ["log"],
   metadata: [],
   streams: ["metadata"],
   brokers: [],
@@ -41,12 +43,17 @@ export function checkedClusterOptions(options: TestClusterOptions): ClusterPlan 
   // A class is a function too, but cannot be called.
   if (application !== undefined && (typeof application !== "function" || /^class\b/.test(`${application}`)))
     throw wrong("application", application, "a function that creates the program, such as () => new Store()");
+  if (application !== undefined && services.includes("events"))
+    throw new LogError(
+      "bad-configuration",
+      'a log runs one program: remove application, or "events" from services',
+    );
   if (application !== undefined && !services.includes("log"))
     throw new LogError("bad-configuration", 'application runs on the log: add "log" to services');
   return {
     services: new Set(services.flatMap((service: TestService) => [service, ...included[service]])),
     nodes: checkedChoice("nodes", nodes, [1, 3]),
-    application,
+    application: services.includes("events") ? () => new EventStore() : application,
     logLevel: checkedChoice("logLevel", logLevel, ["silent", "error", "warn", "info", "debug"]),
   };
 }

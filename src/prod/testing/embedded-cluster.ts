@@ -5,6 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
+import { defaultLedgersRoot } from "../base/defaults.ts";
 import type { Role } from "../base/roles.ts";
 import type { LocalServer } from "../local/local-server.ts";
 import { local } from "../local/ports.ts";
@@ -119,6 +120,10 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
 
   get metadata(): string {
     return this.addressOf("metadata", metadataAt(this.ports.streams.metadata));
+  }
+
+  get ledgersRoot(): string {
+    return this.addressOf("streams", defaultLedgersRoot);
   }
 
   get namespace(): string {

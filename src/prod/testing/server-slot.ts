@@ -1,6 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
 import type { LocalServer } from "../local/local-server.ts";
+import { imports, Sequence } from "../local/sequence.ts";
 import { type Embedded, type Embedding, embed } from "./embedded-server.ts";
 
 /** A server of a test cluster, across its restarts. Each step waits for the previous one, but a crash interrupts it. */
@@ -9,8 +10,7 @@ export class ServerSlot {
   private readonly embedding: Embedding;
   /** Set from the creation of a server until it begins to close. No two servers hold the directory at once. */
   private current: Embedded | undefined;
-  /** Settles with the last step. It never rejects. */
-  private idle: Promise<unknown> = Promise.resolve();
+  private readonly steps = new Sequence();
   /** Each crash aborts and replaces it, which ends the steps that were requested earlier. */
   private crashes = new AbortController();
 
@@ -31,9 +31,9 @@ export class ServerSlot {
 
   start(): Promise<void> {
     const { signal } = this.crashes;
-    return this.enqueue(async () => {
+    return this.steps.run(async () => {
       if (this.current !== undefined) return;
-      this.current = await embed(this.plan, this.embedding);
+      this.current = await imports.run(() => embed(this.plan, this.embedding));
       try {
         if (!signal.aborted) await unlessAborted(this.current.server.start(), signal);
         if (signal.aborted)
@@ -47,7 +47,7 @@ export class ServerSlot {
 
   stop(): Promise<void> {
     const { signal } = this.crashes;
-    return this.enqueue(async () => {
+    return this.steps.run(async () => {
       try {
         if (this.current !== undefined && !signal.aborted)
           await unlessAborted(this.current.server.stop(), signal);
@@ -63,19 +63,13 @@ export class ServerSlot {
     this.crashes.abort();
     this.crashes = new AbortController();
     const closed = this.close();
-    await Promise.all([closed, this.enqueue(() => closed)]);
+    await Promise.all([closed, this.steps.run(() => closed)]);
   }
 
   private async close(): Promise<void> {
     const server = this.running;
     this.current = undefined;
     await server?.crash();
-  }
-
-  private enqueue(step: () => Promise<void>): Promise<void> {
-    const done = this.idle.then(step);
-    this.idle = Promise.allSettled([done]);
-    return done;
   }
 }
 

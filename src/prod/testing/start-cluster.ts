@@ -6,10 +6,10 @@ import { checkedClusterOptions } from "./cluster-input.ts";
 import { EmbeddedCluster } from "./embedded-cluster.ts";
 
 /**
- * A service of a test cluster. `streams` includes ledgers and `metadata`, which is all that locks need.
- * `broker-proxy` adds the proxy for RocketMQ's gRPC clients to `brokers`.
+ * A service of a test cluster. `events` is the log with the program for `EventClient`. `streams` includes ledgers and
+ * `metadata`, which is all that locks need. `broker-proxy` adds the proxy for RocketMQ's gRPC clients to `brokers`.
  */
-export type TestService = "log" | "metadata" | "streams" | "brokers" | "broker-proxy";
+export type TestService = "log" | "events" | "metadata" | "streams" | "brokers" | "broker-proxy";
 
 /** The options of `startCluster`. */
 export interface TestClusterOptions<P extends Application = Application> {
@@ -28,10 +28,12 @@ export interface TestClusterOptions<P extends Application = Application> {
  * LogError `bad-configuration`.
  */
 export interface TestCluster<P extends Application = Application> {
-  /** The option `peers` of `LogClient`. */
+  /** The option `peers` of `LogClient` and `EventClient`. */
   readonly peers: string;
-  /** The option `zkServers` of `LedgerClient`. */
+  /** The option `zkServers` of `LockClient` and `LedgerClient`. */
   readonly metadata: string;
+  /** The option `ledgersRoot` of `LedgerClient`. */
+  readonly ledgersRoot: string;
   /** The namespace of `StreamClient`. */
   readonly namespace: string;
   /** The option `nameServers` of `QueueClient`. */

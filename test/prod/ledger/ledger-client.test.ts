@@ -1,18 +1,12 @@
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
 import { expect } from "chai";
-import pino from "pino";
 import { LedgerFault } from "#core/ledger/fault";
 import { encodeBookieService } from "#core/ledger/metadata/registration";
-import { promised, promisedTask } from "#prod/base/promised";
-import { loadBookieSettings } from "#prod/ledger/bookie-config";
-import { BookieServer } from "#prod/ledger/bookie-server";
-import { formatMetadata, withMetadata } from "#prod/ledger/cluster-tools";
+import { promised } from "#prod/base/promised";
+import type { BookieServer } from "#prod/ledger/bookie-server";
+import { withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
-import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
+import { startCluster, type TestCluster } from "#prod/testing/start-cluster";
 import { run } from "../../e2e/support/run.ts";
-import { freePorts } from "../../support/free-ports.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const textOf = (data: Uint8Array) => new TextDecoder().decode(data);
@@ -27,41 +21,27 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
 
 describe("LedgerClient, against quorumlog's bookies and metadata server", function () {
   this.timeout(60_000);
-  let work: string;
-  let ensemble: TestEnsemble;
+  let cluster: TestCluster;
   let zkServers: string;
+  let ledgersRoot: string;
   let client: LedgerClient;
-  const bookies: BookieServer[] = [];
+  let bookies: BookieServer[];
 
   before(async () => {
-    work = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-ledgers-"));
-    ensemble = await testEnsemble(1);
-    await ensemble.startAll();
-    zkServers = ensemble.hosts;
-    const zk = { zkServers, zkTimeoutMs: 10_000 };
-    await withMetadata(zk, (metadata) => promisedTask(formatMetadata(metadata, "/ledgers")));
-    for (const port of await freePorts(3)) {
-      const file = path.join(work, `${port}.conf`);
-      const lines = [`zkServers=${zkServers}`, "advertisedAddress=127.0.0.1", `bookiePort=${port}`];
-      lines.push(`journalDirectory=${work}/${port}/journal`, `ledgerDirectories=${work}/${port}/ledgers`);
-      fs.writeFileSync(file, lines.join("\n"));
-      const bookie = new BookieServer(loadBookieSettings(file), pino({ level: "silent" }));
-      await bookie.start();
-      bookies.push(bookie);
-    }
-    client = new LedgerClient({ zkServers });
+    cluster = await startCluster({ services: ["streams"] });
+    ({ metadata: zkServers, ledgersRoot } = cluster);
+    bookies = cluster.withRole("bookie").map(({ running }) => running);
+    client = new LedgerClient({ zkServers, ledgersRoot });
   });
 
   after(async () => {
     await client?.close();
-    for (const bookie of bookies) await bookie.stop();
-    await ensemble?.dispose();
-    fs.rmSync(work, { recursive: true, force: true });
+    await cluster?.close();
   });
 
   it("runs the example @slow", async () => {
     const { code, stdout, stderr } = await run(process.execPath, ["dist/examples/ledger.js"], {
-      env: { ZK_SERVERS: zkServers },
+      env: { ZK_SERVERS: zkServers, LEDGERS_ROOT: ledgersRoot },
     });
     expect(code, stderr).equal(0);
     expect(stdout.toString()).contain("entry 2: three\nclosed after entry 2, 11 bytes: one two three\n");
@@ -123,7 +103,7 @@ describe("LedgerClient, against quorumlog's bookies and metadata server", functi
       code: "bad-arguments",
       retry: "never",
     });
-    const other = new LedgerClient({ zkServers });
+    const other = new LedgerClient({ zkServers, ledgersRoot });
     const ledger = await other.create();
     await ledger.append("one");
     await other.close();
@@ -141,9 +121,9 @@ describe("LedgerClient, against quorumlog's bookies and metadata server", functi
     for (const data of [...registrations, Uint8Array.of(255)]) {
       await withMetadata({ zkServers, zkTimeoutMs: 10_000 }, async (metadata) => {
         for (const { id } of bookies)
-          await promised((done) => metadata.set(`/ledgers/available/${id}`, data, -1, done));
+          await promised((done) => metadata.set(`${ledgersRoot}/available/${id}`, data, -1, done));
       });
-      const other = new LedgerClient({ zkServers });
+      const other = new LedgerClient({ zkServers, ledgersRoot });
       expect(textOf((await (await other.open(ledger.ledgerId)).get(0)).data)).equal("one");
       await other.close();
     }
@@ -152,7 +132,7 @@ describe("LedgerClient, against quorumlog's bookies and metadata server", functi
   it("ends a tail when its loop exits or its client is closed", async () => {
     const ledger = await client.create();
     await ledger.append("one");
-    const other = new LedgerClient({ zkServers });
+    const other = new LedgerClient({ zkServers, ledgersRoot });
     const live = await other.open(ledger.ledgerId, { recover: false });
     for await (const { entryId } of live.tail()) {
       expect(entryId).equal(0);

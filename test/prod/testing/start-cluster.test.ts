@@ -76,7 +76,7 @@ describe("startCluster", function () {
   const directory = temporaryDirectory("testing", "test");
   const check = (title: string, test: () => Promise<void>) => it(title, leavingNothing(directory, test));
 
-  check("runs a program, which recovers its state after a crash", async () => {
+  check("runs a program, which recovers its state after a crash @slow", async () => {
     await using cluster = await startCluster({ application: () => new Counter() });
     expect(cluster.servers).to.deep.equal(["log-n0"]);
     expect(await cluster.logNode().propose(2)).to.equal(2);
@@ -97,6 +97,7 @@ describe("startCluster", function () {
       [{ nodes: 2 }, /nodes is 2; allowed: 1, 3/],
       [{ application: Counter }, /a function that creates the program/],
       [{ services: ["brokers"], application: () => new Counter() }, /add "log" to services/],
+      [{ services: ["events"], application: () => new Counter() }, /a log runs one program/],
       [null, /allowed: an object/],
     ]) {
       const error = await failureOf(startCluster(options));
@@ -177,7 +178,8 @@ describe("startCluster", function () {
     }
     expect(await cluster.leader("metadata")).to.match(/^metadata-[123]$/);
     expect(await cluster.leader("brokers")).to.match(/^broker-n[012]$/);
-    expect(await textsOf(streams.read("s", { follow: false }))).to.deep.equal(sent);
+    await streams.append("s", "last");
+    expect(await textsOf(streams.read("s", { follow: false }))).to.deep.equal([...sent, "last"]);
     const [jobs, done] = [[], new AbortController()];
     await queue.work("t", { group: "g", signal: done.signal }, async ({ text }) => {
       if (jobs.push(text) === sent.length) done.abort();
