@@ -2,7 +2,8 @@ import { millisecond, second } from "../core/base/units.ts";
 import type { NemesisFault } from "../sim/faults/catalogue.ts";
 import type { NemesisPlan } from "../sim/faults/plan.ts";
 import { type FaultRanges, type KnobPath, knobPaths, knobs, parseKnob } from "../sim/faults/settings.ts";
-import type { DatabaseFault, HostPlan, Plan } from "./guest/protocol.ts";
+import type { DatabaseFault, HostPlan, Plan, ScheduledRequestFault } from "./guest/protocol.ts";
+import { mixedFaults } from "./preset.ts";
 import { type Fields, fieldsOf, invalid, listOf, OptionError } from "./values.ts";
 
 /** Simulated time, such as `"250ms"` or `"3s"`. */
@@ -99,12 +100,23 @@ const settings: readonly KnobPath[] = [...randomFaults, ...shares, ...times, ...
 
 type Settings<Paths extends readonly string[], Value> = { readonly [path in Paths[number]]?: Ranged<Value> };
 
+/** `mixed` has races between requests, crashes, power losses, pauses and partitions. Each seed picks some of them. */
+export type FaultPreset = "mixed";
+
 /** The faults that a simulation injects at random, and the settings of its network, disks and processes. */
 export interface Faults
   extends RepeatedFaults,
     Settings<typeof randomFaults | typeof shares | typeof counts, number>,
     Settings<typeof times, Duration>,
     Settings<typeof sizes, Size> {
+  /** Adds the faults of a preset. The other keys replace its values, and 0 removes a fault. */
+  readonly preset?: FaultPreset;
+  /** The probability that a history sends an `add` twice at once. With `attempts`, also any other write or `call`. */
+  readonly duplicateRequest?: number;
+  /** The client's requests are held for 250 ms, and then arrive together. */
+  readonly releaseTogether?: Schedule;
+  /** A host's request stalls for up to 6 s between two of its calls, because the reply to the first is delayed. */
+  readonly stallRequest?: Schedule;
   /** The probability that PostgreSQL commits a transaction, and the connection breaks before the response. */
   readonly "postgres.resetAfterCommit"?: number;
   /** The probability that PostgreSQL rejects a new connection with error 53300. */
@@ -115,6 +127,9 @@ const databaseFaultNames: readonly DatabaseFault[] = [
   "postgres.resetAfterCommit",
   "postgres.tooManyConnections",
 ];
+
+const scheduledRequestFaults: readonly ScheduledRequestFault[] = ["releaseTogether", "stallRequest"];
+const requestFaultNames = ["duplicateRequest", ...scheduledRequestFaults];
 
 /** With these, each fault has an effect on its own, and hosts are up most of the time. */
 const defaults: FaultRanges = { "disk.survive": [0, 1], "process.downMax": 500 * millisecond };
@@ -127,8 +142,12 @@ type Machine = Pick<HostPlan, "name" | "isSpared" | "database">;
 export function parseFaults(
   value: unknown,
   all: readonly Machine[],
-): Pick<Plan, "faults" | "nemesis" | "targets" | "databaseFaults"> {
-  const given = fieldsOf("faults", value);
+): Pick<Plan, "faults" | "nemesis" | "targets" | "databaseFaults" | "requestFaults" | "presetFaults"> {
+  const { preset, ...own } = faultFields(value);
+  if (preset !== undefined && preset !== "mixed") throw invalid("faults.preset", '"mixed"', preset);
+  const added = preset === undefined ? {} : mixedFaults(all);
+  const presetFaults = Object.keys(added).filter((name) => own[name] === undefined);
+  const given = { ...own, ...Object.fromEntries(presetFaults.map((name) => [name, added[name]])) };
   const foreign = knobPaths.find((path) => path in given && !settings.includes(path));
   if (foreign !== undefined) {
     const name = foreign.replace("nemesis.", "");
@@ -140,7 +159,13 @@ export function parseFaults(
     const [key = "…"] = Object.keys(Object(nested));
     throw new OptionError(`Settings in faults are not nested: write "${group}.${key}" as one key.`);
   }
-  fieldsOf("faults", given, [...Object.keys(repeated), ...settings, ...databaseFaultNames]);
+  fieldsOf("faults", given, [
+    "preset",
+    ...Object.keys(repeated),
+    ...requestFaultNames,
+    ...settings,
+    ...databaseFaultNames,
+  ]);
   const nemesis: NemesisPlan = {};
   const targets: { [fault in NemesisFault]?: readonly string[] } = {};
   // In a fixed order, so that reordering the options does not change the runs.
@@ -149,17 +174,16 @@ export function parseFaults(
     if (mean === 0) continue;
     if (hosts !== undefined) targets[fault] = hosts;
     const machines = all.filter(({ isSpared }) => hosts !== undefined || isSpared !== true).length;
-    if (machines === 0 || (fault === "clog" && machines === 1 && all.length > 1)) {
-      throw new OptionError(
-        `faults.${name} has nothing to affect, because stand-ins and hosts with \`faults: false\` are spared. Name its hosts: { every: "3s", hosts: ["${all[0]?.name}"] }.`,
-      );
-    }
+    if (machines === 0 || (fault === "clog" && machines === 1 && all.length > 1))
+      throw nothingToAffect(name, all);
     if (fault === "clog" && machines < 2) {
       throw new OptionError(
         `faults.${name} needs at least two hosts, because it never affects the client. To delay the client's traffic, use "network.stall".`,
       );
     }
-    const every = { min: Math.ceil(mean / 2), max: mean + Math.floor(mean / 2) };
+    const every = presetFaults.includes(name)
+      ? { about: mean }
+      : { min: Math.ceil(mean / 2), max: mean + Math.floor(mean / 2) };
     Object.assign(nemesis, { [fault]: { ...every, ...detailsOf(fault, machines) } });
   }
   const ranges = settings.flatMap((path) =>
@@ -171,13 +195,43 @@ export function parseFaults(
     nemesis,
     targets,
     ...parseDatabaseFaults(given, all),
+    ...parseRequestFaults(given, all),
+    ...(preset !== undefined && { presetFaults }),
   };
+}
+
+/** The option `faults` as an object. @throws OptionError */
+export function faultFields(value: unknown): Fields {
+  return typeof value === "string" ? { preset: value } : fieldsOf("faults", value);
+}
+
+function parseRequestFaults(given: Fields, machines: readonly Machine[]): Pick<Plan, "requestFaults"> {
+  const duplicateRequest = probabilityOf("faults.duplicateRequest", given["duplicateRequest"]);
+  const exposed = machines.filter(({ isSpared }) => isSpared !== true).map(({ name }) => name);
+  const scheduled = scheduledRequestFaults.flatMap((name) => {
+    // Any fault with an interval serves to parse it.
+    const { mean, hosts = exposed } = parseSchedule(`faults.${name}`, "pause", given[name] ?? 0, machines);
+    if (mean > 0 && hosts.length === 0) throw nothingToAffect(name, machines);
+    return mean === 0 ? [] : [[name, { mean, hosts }]];
+  });
+  const enabled = [...(duplicateRequest > 0 ? [["duplicateRequest", duplicateRequest]] : []), ...scheduled];
+  return enabled.length === 0 ? {} : { requestFaults: Object.fromEntries(enabled) };
+}
+
+/** Any setting whose unit is a probability serves to parse it. */
+function probabilityOf(option: string, value: unknown): number {
+  return knobOf(option, "network.reset", value ?? 0);
+}
+
+function nothingToAffect(name: string, machines: readonly Machine[]): OptionError {
+  return new OptionError(
+    `faults.${name} has nothing to affect, because stand-ins and hosts with \`faults: false\` are spared. Name its hosts: { every: "3s", hosts: ["${machines[0]?.name}"] }.`,
+  );
 }
 
 function parseDatabaseFaults(given: Fields, machines: readonly Machine[]): Pick<Plan, "databaseFaults"> {
   const enabled = databaseFaultNames.flatMap((name) => {
-    // Any setting whose unit is a probability serves to parse it.
-    const probability = knobOf(`faults["${name}"]`, "network.reset", given[name] ?? 0);
+    const probability = probabilityOf(`faults["${name}"]`, given[name]);
     if (probability === 0) return [];
     if (machines.some(({ database, isSpared }) => database?.kind === "postgres" && !isSpared))
       return [[name, probability]];
@@ -229,7 +283,11 @@ export function requestedFaults(plan: Plan): RequestedFault[] {
     ...randomFaults
       .filter((path) => (plan.faults[path] ?? 0) !== 0)
       .map((option) => ({ option, kinds: [randomFaultKinds[option]], hosts: exposed })),
-    ...Object.keys(plan.databaseFaults ?? {}).map((option) => ({ option, kinds: [option], hosts: exposed })),
+    ...Object.keys({ ...plan.databaseFaults, ...plan.requestFaults }).map((option) => ({
+      option,
+      kinds: [option],
+      hosts: exposed,
+    })),
   ];
 }
 

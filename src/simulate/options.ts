@@ -1,7 +1,7 @@
 /** The public types of `simulate`. */
 
 import type { DatabaseHost } from "./databases/hosts.ts";
-import type { Faults } from "./faults.ts";
+import type { FaultPreset, Faults } from "./faults.ts";
 import type { Queries, Simulation, TimelineEvent } from "./guest/protocol.ts";
 
 export interface ProgramOptions {
@@ -72,8 +72,8 @@ export interface SimulateOptions<Value = unknown, Data = undefined, Prepared = u
   readonly check?: (value: Value, run: Run<Value> & Queries) => unknown;
   /** Environment variables of every process. */
   readonly env?: Environment;
-  /** The faults to inject at random. */
-  readonly faults?: Faults;
+  /** The faults to inject at random. Start with `"mixed"`. Default: none. */
+  readonly faults?: Faults | FaultPreset;
   /** Fails instead of warning if few operations succeeded, few faults met the workload, or a fault had no effect. */
   readonly strict?: boolean;
   /** Runs only this seed. */

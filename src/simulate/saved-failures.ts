@@ -80,14 +80,23 @@ export async function replaySaved(
 }
 
 /** Adding a stand-in or changing an interval does not make a saved run invalid. */
-function setupHash({ hosts, metadata, faults, nemesis, targets, databaseFaults, setup }: Plan): string {
+function setupHash({
+  hosts,
+  metadata,
+  faults,
+  nemesis,
+  targets,
+  databaseFaults,
+  requestFaults,
+  setup,
+}: Plan): string {
   const exposed = hosts.filter(({ isSpared }) => isSpared !== true).map(({ name }) => name);
   return hash(
     JSON.stringify([
       exposed.sort(),
       metadata,
       faults,
-      Object.keys({ ...nemesis, ...databaseFaults }),
+      Object.keys({ ...nemesis, ...databaseFaults, ...requestFaults }),
       targets,
       // The hashes in the files of release 0.4 lack it.
       ...(setup === undefined ? [] : ["setup"]),

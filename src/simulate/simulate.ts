@@ -16,7 +16,7 @@ import type { FailureKind } from "./trial.ts";
 export type { DatabaseHost } from "./databases/hosts.ts";
 export { type PostgresOptions, postgres } from "./databases/postgres.ts";
 export { type RedisOptions, redis } from "./databases/redis.ts";
-export type { Duration, Faults } from "./faults.ts";
+export type { Duration, FaultPreset, Faults } from "./faults.ts";
 export type { History, HistoryOptions, Model, Operation } from "./guest/history/types.ts";
 export type { HttpExchange, Simulation, Statement, TimelineEvent } from "./guest/protocol.ts";
 export type {

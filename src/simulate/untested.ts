@@ -89,7 +89,9 @@ export class Untested {
         (database === undefined ? this.diskUsers.has(name) : databaseDiskFaults[database.kind] === option);
       if (diskFaults.includes(option) && plan.metadata === 0 && !plan.hosts.some(isAffected))
         return `faults.${option} cannot apply, because none of its hosts keeps data in files. Remove it; to fail a database, use crashNode or powerLoss.`;
-      if (kinds.some((kind) => this.injected.has(kind))) return [];
+      if (plan.presetFaults?.includes(option) || kinds.some((kind) => this.injected.has(kind))) return [];
+      if (option === "duplicateRequest")
+        return "faults.duplicateRequest never occurred. It repeats only `history.add`, and the writes of a history with `attempts`.";
       const name = option.includes(".") ? `faults["${option}"]` : `faults.${option}`;
       return `${name} never occurred in ${count(this.seeds, "seed")}. Make it more frequent or raise \`seconds\`, or remove it if the hosts never do what it affects.`;
     });

@@ -12,6 +12,7 @@ import { withEnvironment } from "../../simulate/environment.ts";
 import { excerpt } from "../../simulate/excerpt.ts";
 import { execute, type Result } from "../../simulate/execute.ts";
 import { faultGroups } from "../../simulate/fault-groups.ts";
+import { faultFields } from "../../simulate/faults.ts";
 import { page } from "../../simulate/page.ts";
 import { SelfTestError } from "../../simulate/pool.ts";
 import type { Origin } from "../../simulate/report.ts";
@@ -117,7 +118,7 @@ async function configure(
   let config: Config;
   try {
     const options = fieldsOf("the exported simulation", exported);
-    const faults = { ...fieldsOf("faults", options["faults"] ?? {}) };
+    const faults = { ...faultFields(options["faults"] ?? {}) };
     for (const [name = "", value] of overrides) {
       const { hosts } = Object(faults[name]);
       faults[name] = hosts === undefined ? value : { every: value, hosts };

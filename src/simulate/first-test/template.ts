@@ -70,13 +70,13 @@ export function firstTest(
   const imported = [...databases.map(({ builtIn }) => builtIn), "simulate"];
   return `${header.replace("{ simulate }", `{ ${imported.join(", ")} }`)}
 
-it("recovers from crashes, power losses and partitions", () =>
+it("withstands races, crashes and partitions", () =>
   simulate({
     hosts: {
       ${hosts.join("\n      ")}
     },
-    faults: { crashNode: "4s", powerLoss: "6s", partition: "5s" },
-    seeds: 5,
+    faults: "mixed",
+    seeds: 10,
     // Fail if the runs test next to nothing.
     strict: true,
     // The faults begin after this function, which waits until the hosts listen. Create fixtures here.

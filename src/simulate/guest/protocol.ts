@@ -69,7 +69,16 @@ export interface Plan {
   readonly targets?: { readonly [fault in NemesisFault]?: readonly string[] };
   /** Probabilities above 0. */
   readonly databaseFaults?: { readonly [fault in DatabaseFault]?: number };
+  readonly requestFaults?: RequestFaultPlan;
+  /** The keys of the option `faults` that a preset has added. Each seed injects only some of them. */
+  readonly presetFaults?: readonly string[];
 }
+
+export type ScheduledRequestFault = "releaseTogether" | "stallRequest";
+
+export type RequestFaultPlan = { readonly duplicateRequest?: number } & {
+  readonly [fault in ScheduledRequestFault]?: { readonly mean: Micros; readonly hosts: readonly string[] };
+};
 
 export type DatabaseFault = "postgres.resetAfterCommit" | "postgres.tooManyConnections";
 

@@ -12,6 +12,8 @@ export interface RecorderPorts {
   now(): Moment;
   /** Called for each operation whose outcome is `ok`. */
   succeeded(): void;
+  /** Whether a fault sends this operation twice at once. */
+  duplicate(type: string, key: Key): boolean;
   copy<Value>(value: Value): Value;
   /** @returns the function that completes the check. */
   beginCheck(): (verdict: Verdict | undefined) => void;
@@ -32,7 +34,10 @@ export function createHistory(ports: RecorderPorts, options: HistoryOptions): Hi
       throw new TypeError(`${type} takes a value before the function that sends it.`);
     const operation: Operation = { type, key, value: copy(value), outcome: "unknown", start: now() };
     operations.push(operation);
-    const answer = await requests.send(type, send, options);
+    // Any other request may rightly take effect each time that it is sent.
+    const isRepeatable = type === "add" || (type !== "read" && (options.attempts ?? 1) > 1);
+    const isDuplicated = isRepeatable && ports.duplicate(type, key);
+    const answer = await requests[isDuplicated ? "sendTwice" : "send"](type, send, options);
     if (type === "compareAndSet" && answer.outcome === "ok" && typeof answer.result !== "boolean")
       throw new TypeError("The request of compareAndSet must return true, false or a Response.");
     if (answer.outcome === "ok") ports.succeeded();

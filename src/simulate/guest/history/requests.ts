@@ -7,6 +7,8 @@ export interface Requests {
   readonly clients: Workloads["clients"];
   /** @param type of the operation, on which the meaning of some answers depends. */
   send(type: string, send: Send, options: HistoryOptions): Promise<Answer>;
+  /** Sends two copies at once. The answer is the one that shows the most effect. */
+  sendTwice(type: string, send: Send, options: HistoryOptions): Promise<Answer>;
   /** Sends until it succeeds, or has failed for long without faults. */
   sendUntilOk(type: string, send: Send, options: HistoryOptions): Promise<Answer>;
   retry(send: Send, options: HistoryOptions): Promise<unknown>;
@@ -102,6 +104,17 @@ export function createRequests({ isFaulty, countPendingLoops, noteUnsent }: Requ
         answer = next;
       }
       return answer;
+    },
+    async sendTwice(type, send, options) {
+      const [first, second] = await Promise.all([
+        this.send(type, send, options),
+        this.send(type, send, options),
+      ]);
+      const effectOf = ({ outcome, result }: Answer): number => {
+        if (outcome === "unknown") return 1;
+        return outcome === "ok" && !(type === "compareAndSet" && result === false) ? 2 : 0;
+      };
+      return effectOf(second) > effectOf(first) ? second : first;
     },
     async sendUntilOk(type, send, options) {
       // The pauses grow, so that a request that can never succeed is reported quickly.

@@ -49,6 +49,10 @@ export class TcpStream implements PipeEvents {
   private outboxBytes = 0;
   private isBackedUp = false;
   private isClosed = false;
+  /** This end has dialled and written, and nothing has arrived since. */
+  private awaitsReply = false;
+  /** The process cannot read what has arrived. */
+  private isStalled = false;
   private keepAliveTimer: Timer | undefined;
 
   /** @param open dials, or returns the connection that was accepted. */
@@ -74,11 +78,12 @@ export class TcpStream implements PipeEvents {
   }
 
   get isReadable(): boolean {
-    return this.inbox.length > 0;
+    return this.inbox.length > 0 && !this.isStalled;
   }
 
   /** @returns the next bytes or the error that ends the stream, or undefined if there is neither yet. */
   read(): Uint8Array | SocketError | undefined {
+    if (this.isStalled) return undefined;
     const next = this.inbox.shift();
     if (typeof next === "object") this.inboxBytes -= next.length;
     if (this.inboxBytes <= bufferBytes) this.pipe.resume();
@@ -134,6 +139,9 @@ export class TcpStream implements PipeEvents {
   receive(bytes: Uint8Array): void {
     if (this.isClosed) return this.pipe.reset();
     if (this.isDialled) this.log.received();
+    if (this.awaitsReply && !this.isStalled)
+      this.stall(this.guest.host.stallOfReply(this.connection.link.to.id));
+    this.awaitsReply = false;
     this.inboxBytes += bytes.length;
     if (this.inboxBytes > bufferBytes) this.pipe.pause();
     this.deliver(bytes);
@@ -168,6 +176,16 @@ export class TcpStream implements PipeEvents {
     return this.connection.dialled !== undefined;
   }
 
+  private stall(time: Micros): void {
+    if (time === 0) return;
+    const { clock } = this.guest;
+    this.isStalled = true;
+    clock.at(clock.monotonic() + time, () => {
+      this.isStalled = false;
+      this.notify((events) => events.readable());
+    });
+  }
+
   private deliver(next: Uint8Array | SocketError): void {
     this.inbox.push(next);
     this.notify((events) => events.readable());
@@ -186,6 +204,7 @@ export class TcpStream implements PipeEvents {
     this.outboxBytes = 0;
     if (!guest.alive || this.isLost || bytes.length === 0) return;
     guest.witness(bytes);
+    this.awaitsReply = this.isDialled;
     if (this.isDialled) this.log.requestSent(bytes);
     else this.log.responseSent(bytes);
     // A stream has no message boundaries. Code that assumes them fails only if a write arrives in parts.

@@ -16,6 +16,7 @@ import type { Failure, Plan, ProgramPlan, RunOutcome } from "../protocol.ts";
 import { assertionsKey, createAssertions } from "./assertions.ts";
 import { declaredNames } from "./declared-names.ts";
 import type { Preparation } from "./preparation.ts";
+import { RequestFaults } from "./request-faults.ts";
 import { clientName, Timeline } from "./timeline.ts";
 
 /** What the hosts and the client of one run share. */
@@ -27,6 +28,7 @@ export class RunState {
   readonly isTrialStart: boolean;
   readonly timeline: Timeline = new Timeline(() => this.now);
   readonly peers: Map<string, { readonly ip: string; readonly process: SimProcess }> = new Map();
+  readonly requestFaults: RequestFaults = new RequestFaults(this);
   failure: Failure | undefined;
   returned: RunOutcome["returned"];
   /** Calls of `sim.clients` that have not completed a step. */
@@ -91,6 +93,13 @@ export class RunState {
     return !this.isInSetup && this.now < this.faultsEndAt;
   }
 
+  /** Whether this seed picks faults of a kind that the nemesis does not inject. A replay does not ask. */
+  isInMix(option: string): boolean {
+    return (
+      this.plan.presetFaults?.includes(option) !== true || this.world.random.draw(`mix(${option})`, 0) % 3 > 0
+    );
+  }
+
   endSetup(): void {
     this.faultsBeganAt = this.now;
     this.timeline.endSetup();
@@ -112,7 +121,18 @@ export class RunState {
     const { ip, process } = required(peers.get(name), "every host has an address");
     const program = { ...planned, entry: posixPath(planned.entry), cwd: posixPath(planned.cwd) };
     const mounts = this.plan.mounts.map(posixPath);
-    const host: Host = { name, ip, program, process, disk, world, timeline, mounts, peers };
+    const host: Host = {
+      name,
+      ip,
+      program,
+      process,
+      disk,
+      world,
+      timeline,
+      mounts,
+      peers,
+      stallOfReply: (from) => this.requestFaults.stallOfReply(name, from),
+    };
     prepareDisk(host);
     return host;
   }

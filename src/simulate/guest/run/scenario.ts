@@ -29,7 +29,10 @@ export function scenarioOf(run: RunState, modelRoles: SimService["roles"] = {}):
     disturbances: nemesis,
     createService: (world) => createService(run, world, modelRoles),
     restrictFault: (fault, controls) => targetedControls(run.plan, fault, controls),
-    nemesis: (controls) => partitionClient(run, controls),
+    nemesis: (controls) => {
+      partitionClient(run, controls);
+      run.requestFaults.start(controls);
+    },
   };
 }
 

@@ -35,6 +35,7 @@ export function createWorkloads(run: RunState, client: Guest): Workloads {
     checkLinearizable: (operations, model) =>
       checkLinearizable(operations, model, () => run.onTurn(host, run.now)),
     now: () => realm.adopt({ micros: run.now, order: order++ }),
+    duplicate: (type, key) => run.requestFaults.duplicate(type, key),
     succeeded: () => run.timeline.activity.operations.add(run.now),
     copy: (value) => (typeof value === "object" ? realm.adopt(deserialize(serialize(value))) : value),
     beginCheck: () => {

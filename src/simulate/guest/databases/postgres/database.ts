@@ -171,7 +171,7 @@ class PostgresHost implements Database {
       count: 0,
     };
     this.faultSites.set(key, entry);
-    return entry.site.occurs(entry.count++, probability);
+    return entry.site.occurs(entry.count++, this.run.isInMix(fault) ? probability : 0);
   }
 
   private fail(failure: LinkFailure, caller: string): void {
