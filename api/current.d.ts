@@ -219,6 +219,7 @@ export namespace quorumlog_simulate {
     type DatabaseHost,
     type Duration,
     type FailureKind,
+    type FaultPreset,
     type Faults,
     type Handler,
     type History,
@@ -873,6 +874,8 @@ interface FaultEvent {
   readonly detail: string;
 }
 
+type FaultPreset = "mixed";
+
 type FaultRanges = {
   readonly [path in KnobPath]?: number | readonly [low: number, high: number] | ScaleRange;
 };
@@ -882,6 +885,10 @@ type FaultSettings = {
 };
 
 interface Faults extends RepeatedFaults, Settings<typeof randomFaults | typeof shares | typeof counts, number>, Settings<typeof times, Duration>, Settings<typeof sizes, Size> {
+  readonly preset?: FaultPreset;
+  readonly duplicateRequest?: number;
+  readonly releaseTogether?: Schedule;
+  readonly stallRequest?: Schedule;
   readonly "postgres.resetAfterCommit"?: number;
   readonly "postgres.tooManyConnections"?: number;
 }
@@ -1506,6 +1513,8 @@ interface Plan {
   readonly databaseFaults?: {
     readonly [fault in DatabaseFault]?: number;
   };
+  readonly requestFaults?: RequestFaultPlan;
+  readonly presetFaults?: readonly string[];
 }
 
 interface PostgresOptions extends DatabaseOptions {
@@ -1818,6 +1827,15 @@ interface RequestFault {
   readonly delay: Micros | "lost";
 }
 
+type RequestFaultPlan = {
+  readonly duplicateRequest?: number;
+} & {
+  readonly [fault in ScheduledRequestFault]?: {
+    readonly mean: Micros;
+    readonly hosts: readonly string[];
+  };
+};
+
 interface RestoredEvent extends At {
   readonly kind: "restored";
   readonly index: number;
@@ -2008,6 +2026,8 @@ type Schedule = Duration | {
   readonly hosts?: readonly string[];
 };
 
+type ScheduledRequestFault = "releaseTogether" | "stallRequest";
+
 type Send = (signal: AbortSignal) => unknown;
 
 interface SendOptions extends JobOptions, CallOptions {
@@ -2146,7 +2166,7 @@ interface SimulateOptions<Value = unknown, Data = undefined, Prepared = unknown>
   readonly data?: Data;
   readonly check?: (value: Value, run: Run<Value> & Queries) => unknown;
   readonly env?: Environment_2;
-  readonly faults?: Faults;
+  readonly faults?: Faults | FaultPreset;
   readonly strict?: boolean;
   readonly seed?: number;
   readonly seeds?: number;
