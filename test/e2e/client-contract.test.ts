@@ -1,11 +1,14 @@
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
+import { promisify } from "node:util";
 import { expect } from "chai";
 import { Processes } from "#bench/servers/processes";
 import { formatDlsn, LedgerClient, LedgerFault, LogError, StreamClient, StreamFault } from "#prod/index";
 import { clientContract } from "../prod/client-contract.suite.ts";
+import { projectRoot } from "../support/sources.ts";
 import { type TestCluster, testCluster } from "./support/cluster.ts";
 import { type SingleServers, singleServers } from "./support/servers.ts";
 
@@ -223,7 +226,22 @@ describe("e2e: the three clients", function () {
       await client.append("stranded", "x");
       await servers.bookie.stop("SIGKILL");
       const message = await messageOf(client.append("stranded", "y", { timeoutMs: 2_000 }));
+      const command = [
+        `${projectRoot}/dist/cli/quorumlog.js`,
+        "stream",
+        "append",
+        "stranded",
+        "z",
+        "--timeout",
+        "1500",
+      ];
+      const { stderr } = await promisify(execFile)(process.execPath, [
+        ...command,
+        "--namespace",
+        servers.namespace,
+      ]).catch((error) => error);
       await servers.bookie.start();
+      expect(stderr).to.match(/A read fails too: .*127\.0\.0\.1:\d+/);
       expect(message).to.match(/waiting for a write proxy of stream stranded: .*bookie/);
     });
 

@@ -3,7 +3,7 @@ import { compareDlsn, type Dlsn } from "../../core/stream/dlsn.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { recordBytesMax } from "../../core/stream/record.ts";
 import { checkNewName } from "../../core/stream/stream-name.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
+import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { optionsOf } from "../../prod/client/cluster-access.ts";
 import { commandAccess } from "../../prod/client/command-access.ts";
@@ -23,6 +23,9 @@ import { appendLines, readItem } from "./append-each.ts";
 import { withClusterOptions } from "./cluster-options.ts";
 import { dataText } from "./output.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
+
+/** How long a failed append looks for the reason. */
+const probeMsMax = 2_000;
 
 type Start = "start" | "last" | "end" | Dlsn;
 
@@ -109,7 +112,11 @@ export function streamProgram(finish: Finish = () => undefined): Command {
     .option("--txid <n>", "the transaction id, which must not decrease (default: the time in ms)", txid)
     .action((stream: string, text: string | undefined, values: AppendValues, command: Command) => {
       const source = sourceOf(text, values, command);
-      return act(command, (run, client) => append(run, client, stream, source, values));
+      return act(command, (run, client) =>
+        append(run, client, stream, source, values).catch(async (error: unknown) => {
+          throw await withBookieProblem(run, client, stream, commandFaultOf(error));
+        }),
+      );
     });
   named("tail", "Read a stream's records, with their positions.")
     .option("--from <position>", "the first record: a position, start, last or end (default: start)", start)
@@ -173,6 +180,27 @@ async function append(
   const { count, first = null, last = null } = await appendLines(run, source, "records", one, isTooLarge);
   const span = count === 0 ? "" : `, from ${first} to ${last}`;
   await run.print({ stream, records: count, first, last }, `appended ${count} records${span}`);
+}
+
+/** A proxy that waits for its bookies tells its client nothing, but a read finds out which ones are down. */
+async function withBookieProblem(
+  { signal }: ClientRun,
+  client: StreamClient,
+  stream: string,
+  fault: CommandFault,
+): Promise<CommandFault> {
+  if (fault.code !== "timeout" && fault.code !== "outcome-unknown") return fault;
+  const probe = client.tail(stream, {
+    from: "last",
+    follow: false,
+    recover: false,
+    timeoutMs: probeMsMax,
+    signal,
+  });
+  const problem = await probe.next().then(() => undefined, commandFaultOf);
+  await probe.return();
+  if (problem?.code !== "unavailable") return fault;
+  return new CommandFault(fault.code, `${fault.message}\nA read fails too: ${problem.message}`, fault.retry);
 }
 
 async function tail(run: ClientRun, client: StreamClient, stream: string, values: TailValues): Promise<void> {
