@@ -76,7 +76,7 @@ export class SessionLease {
     yield* currentStat(metadata, "/zookeeper");
     if (this.renewals.isStopped) return;
     const { sessionTimeout } = metadata;
-    // Before the first renewal, the metadata client has pinged at least every third of the timeout.
+    // Before the first renewal there are only pings, six per timeout. The leader has collected one within the last third.
     const knownAt = this.lastSentAt ?? sentAt - sessionTimeout / 3;
     this.lastSentAt = sentAt;
     this.validUntil = Math.floor(knownAt + sessionTimeout * (1 - margin));

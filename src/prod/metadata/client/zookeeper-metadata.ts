@@ -246,8 +246,8 @@ export class ZookeeperMetadata implements Metadata {
   }
 
   /**
-   * Pings the server periodically, and reconnects if it has not responded for two thirds of the session
-   * timeout.
+   * Pings the server six times per session timeout, on which `SessionLease` relies. Reconnects if it has not
+   * responded for two thirds of that timeout.
    */
   private keepAlive(): void {
     const now = this.clock.monotonic();
@@ -256,8 +256,7 @@ export class ZookeeperMetadata implements Metadata {
       // The time before this connection opened does not count against its server.
       const silence = this.clock.monotonic() - Math.max(this.heardAt, this.connectedAt);
       if (this.connected && silence > (this.sessionTimeout * 2) / 3) this.current.reconnect();
-      else if (this.connected && (silence > this.sessionTimeout / 6 || this.identity !== undefined))
-        this.ping();
+      else if (this.connected) this.ping();
       this.keepAlive();
     });
   }
