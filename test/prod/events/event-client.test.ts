@@ -1,9 +1,12 @@
 import { credentials, makeClientConstructor } from "@grpc/grpc-js";
 import { expect } from "chai";
+import { checkedPeers } from "#prod/base/peer-list";
 import { loadLogService } from "#prod/grpc/proto";
 import { EventClient, EventFault, LogClient } from "#prod/index";
 import { EventStore, loadConfig, makeLogger, QuorumServer } from "#prod/server-exports";
 import { startCluster } from "#prod/testing/start-cluster";
+import { makeCredentials } from "#prod/tls/credentials";
+import { freePorts } from "../../support/free-ports.ts";
 
 const failureOf = (work: Promise<unknown>) =>
   work.then(
@@ -123,6 +126,42 @@ describe("EventClient", function () {
     await cluster.start("log-n0");
     const reads = await Promise.all(Array.from({ length: 1_200 }, () => all(events.read("busy"))));
     expect(new Set(reads.map(({ length }) => length))).to.deep.equal(new Set([10]));
+  });
+
+  it("reads and queries with the role read, which cannot append @slow", async () => {
+    const [port, httpPort] = await freePorts(2);
+    const [peers, directory] = [`n0-127.0.0.1:${port}`, `${cluster.directory}/secure`];
+    const clients = [{ name: "reader", role: "read" }];
+    makeCredentials({ directory, peers: checkedPeers(peers), clients, hosts: [], days: 1, renew: false });
+    const files = (name: string) => ({
+      ca: `${directory}/ca.pem`,
+      cert: `${directory}/${name}.pem`,
+      key: `${directory}/${name}-key.pem`,
+    });
+    const { ca: tlsCa, cert: tlsCert, key: tlsKey } = files("n0");
+    const flags = {
+      dLegerSelfId: "n0",
+      dLegerPeers: peers,
+      storePathRootDir: `${directory}/n0`,
+      httpPort,
+      tlsCa,
+      tlsCert,
+      tlsKey,
+    };
+    const server = new QuorumServer(loadConfig({ flags }), makeLogger("silent", 2), {
+      application: () => new EventStore(),
+    });
+    const reader = new EventClient({ peers, tls: files("client-reader"), timeoutMs: 50_000 });
+    try {
+      await server.start();
+      expect(await all(reader.read("a"))).to.deep.equal([]);
+      expect(await failureOf(reader.append("a", [1], { expectedVersion: 0 }))).to.include({
+        code: "not-authorised",
+      });
+    } finally {
+      await reader.close();
+      await server.stop();
+    }
   });
 
   it("writes nothing to a log without the program @slow", async () => {
