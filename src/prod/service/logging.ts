@@ -43,6 +43,8 @@ function destinationOf(to: number | string): DestinationStream {
  */
 export class TraceLog implements Trace {
   readonly detailed = false;
+  /** A failed transfer is no warning then: the other nodes may be stopping too. */
+  isStopping = false;
   private readonly logger: Logger;
   private readonly rateLimiter = new LogRateLimiter();
   /** By group: the term in which this node is leader but has not committed anything yet. */
@@ -58,7 +60,7 @@ export class TraceLog implements Trace {
       if (event.role === "leader") this.awaitingFirstCommit.set(event.group, event.term);
       else this.awaitingFirstCommit.delete(event.group);
     }
-    const logLine = logLineOf(event);
+    const logLine = logLineOf(event, this.isStopping);
     if (logLine === undefined) return;
     const [level, message] = logLine;
     let more: number | undefined = 0;
@@ -128,7 +130,7 @@ const intakeLines: { readonly [intake in Intake]: readonly [Level, string] } = {
 };
 
 /** The level and text of an event's log line; undefined if it is not logged. */
-function logLineOf(event: TraceEvent): readonly [Level, string] | undefined {
+function logLineOf(event: TraceEvent, isStopping: boolean): readonly [Level, string] | undefined {
   switch (event.kind) {
     case "recovered":
       return ["info", `recovered the log up to ${event.lastIndex} in term ${event.term}`];
@@ -140,7 +142,7 @@ function logLineOf(event: TraceEvent): readonly [Level, string] | undefined {
       return ["warn", `refused ${event.peer === "" ? "a client" : event.peer}: ${event.code}`];
     case "transfer":
       return [
-        event.change === "failed" ? "warn" : "info",
+        event.change === "failed" && !isStopping ? "warn" : "info",
         `leadership transfer to ${event.to}: ${event.change}${event.reason ? `, because ${transferReasons[event.reason]}` : ""}`,
       ];
     case "gaps":

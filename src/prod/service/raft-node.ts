@@ -74,6 +74,7 @@ export class RaftNode {
   private readonly options: RaftNodeOptions;
   private readonly disk: FileDisk;
   private readonly haltable: HaltableDisk;
+  private readonly log: TraceLog;
   private readonly trace: Trace;
   private readonly reachability: PeerReachability;
   private readonly refusals = new PeerRefusals();
@@ -109,7 +110,8 @@ export class RaftNode {
     };
     // Metrics need an event for every append, which is wasted work if they are not served.
     const counted = options.httpPort === 0 ? [] : [this.metrics];
-    this.trace = fanOut([...counted, new TraceLog(logger), this.refusals, ...(listener ? [listener] : [])]);
+    this.log = new TraceLog(logger);
+    this.trace = fanOut([...counted, this.log, this.refusals, ...(listener ? [listener] : [])]);
     const tcp = new TcpNetwork({
       ...options.security(() => [...peers(), ...fallbacksOf(this.node)]),
       ...rejectionEvents(logger, this.metrics.turnedAway, options.connectionsMax),
@@ -229,6 +231,7 @@ export class RaftNode {
     steps: Drainable = this.node,
     drainSeconds = 0,
   ): Promise<void> {
+    this.log.isStopping = true;
     for (const guard of this.guards) guard.stop();
     await this.monitor.drain(this.clock, steps, drainSeconds);
     this.unwatch();

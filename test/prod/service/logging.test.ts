@@ -11,8 +11,13 @@ const at = { node: nodeId("n0"), group: groupId("g") };
 describe("the log derived from the trace", () => {
   const file = path.join(temporaryDirectory("log", "test"), "log");
 
-  const linesOf = (events: readonly TraceEvent[], level = "info"): Record<string, unknown>[] => {
+  const linesOf = (
+    events: readonly TraceEvent[],
+    level = "info",
+    isStopping = false,
+  ): Record<string, unknown>[] => {
     const log = new TraceLog(makeLogger(level, file));
+    log.isStopping = isStopping;
     for (const event of events) log.emit(event);
     const text = fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "";
     return text
@@ -20,6 +25,11 @@ describe("the log derived from the trace", () => {
       .filter((line) => line !== "")
       .map((line) => JSON.parse(line) as Record<string, unknown>);
   };
+
+  it("does not warn of a failed transfer while the node stops", () => {
+    const failed: TraceEvent = { kind: "transfer", ...at, term: 2, to: nodeId("n1"), change: "failed" };
+    expect(linesOf([failed], "info", true).map(({ level }) => level)).to.deep.equal([30]);
+  });
 
   it("has one line for the first commit of a term that this node leads, and none for the others", () => {
     const leads = (term: number): TraceEvent => {
