@@ -1,4 +1,8 @@
-import type { Socket } from "node:net";
+/** Public declarations reach this file, and must not depend on the types of Node.js. */
+interface Socket {
+  destroy(): this;
+  once(event: "close", listener: (hadError: boolean) => void): unknown;
+}
 
 /**
  * What one server holds open. A server that shares its process with a test crashes by `halt`, which does what
