@@ -1566,6 +1566,10 @@ interface ProgramPlan_2 {
   readonly args: readonly string[];
   readonly execArgv?: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  readonly aliases?: {
+    readonly root: string;
+    readonly targets: Readonly<Record<string, string>>;
+  };
   readonly cwd: string;
   readonly files: Readonly<Record<string, string | Uint8Array>>;
 }
@@ -2166,6 +2170,7 @@ interface SimulateOptions<Value = unknown, Data = undefined, Prepared = unknown>
   readonly data?: Data;
   readonly check?: (value: Value, run: Run<Value> & Queries) => unknown;
   readonly env?: Environment_2;
+  readonly alias?: Readonly<Record<string, string | URL>>;
   readonly faults?: Faults | FaultPreset;
   readonly strict?: boolean;
   readonly seed?: number;

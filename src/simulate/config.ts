@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { nativePath } from "../prod/base/platform.ts";
 import { seedsMax } from "./environment.ts";
 import { parseFaults } from "./faults.ts";
 import { heapFlags } from "./guest/launch.ts";
@@ -8,7 +9,7 @@ import type { Plan, Queries } from "./guest/protocol.ts";
 import { isDirectory, mountsFor, packageRoot } from "./mounts.ts";
 import type { Run, SimulateOptions } from "./options.ts";
 import type { Launch } from "./pool.ts";
-import { parseClient, parseEnvironment, parseHosts } from "./programs.ts";
+import { parseAliases, parseClient, parseEnvironment, parseHosts } from "./programs.ts";
 import {
   checkedString,
   cloneable,
@@ -47,7 +48,7 @@ export interface Config extends Launch {
 const keys: readonly (keyof SimulateOptions)[] = [
   ...(["hosts", "setup", "client", "data", "check", "env", "faults", "seed", "seeds", "seconds"] as const),
   ...(["timeoutSeconds", "watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "jobs"] as const),
-  ...(["strict", "shrink", "regressions", "checkDeterminism", "signal", "name"] as const),
+  ...(["alias", "strict", "shrink", "regressions", "checkDeterminism", "signal", "name"] as const),
 ];
 const daySeconds = 86_400;
 const shrinkRunsDefault = 30;
@@ -91,7 +92,8 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
   };
   const root = directoryOf("root", options["root"] ?? packageRoot(here) ?? process.cwd());
   const bases = options["root"] === undefined ? [here, root, process.cwd()] : [root, here, process.cwd()];
-  const project = { root, file, bases, env: parseEnvironment("env", options["env"] ?? {}) };
+  const located = { root, file, bases, env: parseEnvironment("env", options["env"] ?? {}) };
+  const project = { ...located, aliases: parseAliases(options["alias"] ?? {}, located) };
   const metadata = integerOf("metadata", options["metadata"] ?? 0, 0, 7);
   const hosts = await parseHosts(options["hosts"], project, metadata);
   const servers = Array.from({ length: metadata }, (_, n) => ({ name: `metadata${n}` }));
@@ -115,6 +117,8 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
       ? undefined
       : { ...(await parseClient("setup", options["setup"], project)), id: randomUUID() };
   const entries = [...hosts, client, setup ?? client].map(({ entry }) => path.dirname(entry));
+  const aliased = Object.values(project.aliases?.targets ?? {}).filter((target) => target.startsWith("/"));
+  entries.push(...aliased.map((target) => path.dirname(nativePath(target))));
   return {
     ...plan,
     client,

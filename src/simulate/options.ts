@@ -72,6 +72,8 @@ export interface SimulateOptions<Value = unknown, Data = undefined, Prepared = u
   readonly check?: (value: Value, run: Run<Value> & Queries) => unknown;
   /** Environment variables of every process. */
   readonly env?: Environment;
+  /** Packages to replace in every process, each by a package or a file: `{ bcrypt: "bcryptjs" }`. */
+  readonly alias?: Readonly<Record<string, string | URL>>;
   /** The faults to inject at random. Start with `"mixed"`. Default: none. */
   readonly faults?: Faults | FaultPreset;
   /** Fails instead of warning if few operations succeeded, few faults met the workload, or a fault had no effect. */

@@ -4,6 +4,7 @@ import * as path from "node:path";
 import { types } from "node:util";
 import { posixPath } from "../prod/base/platform.ts";
 import { isDatabaseHost, parseDatabaseHost } from "./databases/hosts.ts";
+import { findPackage } from "./first-test/packages.ts";
 import { functionModule } from "./function-source.ts";
 import type { ClientPlan, HostPlan, ProgramPlan } from "./guest/protocol.ts";
 import {
@@ -31,6 +32,7 @@ export interface Project {
   /** Where a relative entry is looked for, in order. */
   readonly bases: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  readonly aliases?: ProgramPlan["aliases"];
 }
 
 /** @param metadata the number of metadata servers, which a client can use without any host. */
@@ -95,6 +97,25 @@ export function parseEnvironment(option: string, value: unknown): Record<string,
   return Object.fromEntries(variables);
 }
 
+/** The option `alias`. */
+export function parseAliases(value: unknown, project: Project): ProgramPlan["aliases"] {
+  const targets = Object.entries(fieldsOf("alias", value)).map(([name, given]) => {
+    const option = `alias["${name}"]`;
+    if (/^[./]|^$/.test(name)) throw invalid("A key of alias", "the name of a package", name);
+    const target = pathOf(option, given);
+    if (target.startsWith(".") || path.isAbsolute(target))
+      return [name, posixPath(entryOf(option, target, project))];
+    const packageName = /^(@[^/]*\/)?[^/]*/.exec(target)?.[0] ?? "";
+    if (findPackage(packageName, project.root) !== undefined) return [name, target];
+    throw new OptionError(
+      `${option} is not installed. Run \`npm install --save-dev ${packageName}\`, or name a file, such as "./stub.js".`,
+    );
+  });
+  return targets.length === 0
+    ? undefined
+    : { root: posixPath(project.root), targets: Object.fromEntries(targets) };
+}
+
 export function isHostName(name: string): boolean {
   const hasValidLabels = name.split(".").every((label) => /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(label));
   // A URL takes a name that ends in a number for an IP address.
@@ -116,7 +137,11 @@ function programFields(option: string, value: unknown, known: readonly string[])
   return isEntry ? { entry: value } : fieldsOf(option, value, known);
 }
 
-function programOf(option: string, fields: Fields, { root, env }: Project): Omit<ProgramPlan, "entry"> {
+function programOf(
+  option: string,
+  fields: Fields,
+  { root, env, aliases }: Project,
+): Omit<ProgramPlan, "entry"> {
   const files = fieldsOf(`${option}.files`, fields["files"] ?? {});
   for (const [name, contents] of Object.entries(files)) {
     if (typeof contents !== "string" && !types.isUint8Array(contents))
@@ -127,6 +152,7 @@ function programOf(option: string, fields: Fields, { root, env }: Project): Omit
     execArgv: listOf(`${option}.execArgv`, fields["execArgv"] ?? [], checkedString),
     env: { ...env, ...parseEnvironment(`${option}.env`, fields["env"] ?? {}) },
     cwd: path.posix.resolve(posixPath(root), posixPath(pathOf(`${option}.cwd`, fields["cwd"] ?? "/srv"))),
+    ...(aliases && { aliases }),
     files: files as ProgramPlan["files"],
   };
 }

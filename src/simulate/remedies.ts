@@ -25,7 +25,7 @@ const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
   ],
   [
     /native addon/,
-    "Native code cannot run in a simulation. Use the package's JavaScript or WebAssembly backend, or a package that has one, such as bcryptjs for bcrypt.",
+    'Native code cannot run in a simulation. Use the package\'s JavaScript or WebAssembly backend, or replace the package with the option `alias`, such as `alias: { bcrypt: "bcryptjs" }`.',
   ],
   [
     /^node:(child_process|cluster)/,

@@ -1,5 +1,6 @@
 /** `quorumlog/simulate`: deterministic simulation of ordinary Node.js services. */
 
+import { ProgressLine } from "../prod/base/progress-line.ts";
 import { nameCall, originOf, requestedReplay, requestedSeed } from "./call.ts";
 import { parseOptions } from "./config.ts";
 import { isInspected } from "./debugging.ts";
@@ -114,6 +115,7 @@ export async function simulate<Value = unknown, Data = undefined, Prepared = unk
       "SimulationWarning",
     );
   }
+  const line = new ProgressLine();
   const mayDebug = requested === replay;
   const { failure, runs, warnings, sometimes, replayed } = await execute(
     config,
@@ -121,8 +123,9 @@ export async function simulate<Value = unknown, Data = undefined, Prepared = unk
     {
       replay,
       mayDebug,
+      progress: (text) => line.showOnTerminal(() => `${config.plan.name}: ${text}`),
     },
-  );
+  ).finally(() => line.stop());
   if (failure !== undefined) throw new SimulationError(failure, stack);
   for (const warning of warnings) process.emitWarning(warning, "SimulationWarning");
   // Seeds from the environment differ between builds, so the line must identify its test.

@@ -54,11 +54,11 @@ require("quorumlog/simulate").simulate({
       .to.include("Seed 77 failed")
       .and.include("This is a saved failure");
     expect(fs.readdirSync("failures").filter((name) => /-77\b.*\.json$/.test(name))).to.have.length(1);
-    expect(node(["saved.cjs"], { OFF: "1" }).output).to.equal("0\n");
+    expect(node(["saved.cjs"], { OFF: "1" }).output).to.match(/^0\nsaved: seeds \S+ passed; .*\n$/);
     const saved = fs.readdirSync("failures").find((name) => name.endsWith("-77.json"));
     // The shrunk run is too short for the check of the fixed version.
     expect(JSON.parse(fs.readFileSync(`failures/${saved}`, "utf8")).durationMicros).to.be.below(2_200_000);
-    expect(node(["saved.cjs"], { FIXED: "1" }).output).to.equal("1\n");
+    expect(node(["saved.cjs"], { FIXED: "1" }).output).to.match(/^1\nsaved: seeds \S+ passed; .*\n$/);
     expect(node(["saved.cjs"], { FAULT: "pause" }).output).to.match(/^0\n.*was not replayed/s);
   });
 });
@@ -85,6 +85,8 @@ import { Worker } from "node:worker_threads";
 export const start = () => new Worker("job.js");`,
     "node_modules/hasher/package.json": '{ "dependencies": { "fast-hash": "1" } }',
     "node_modules/fast-hash/binding.gyp": "",
+    "login.cjs": `require("http").createServer((_, response) => response.end(require("bcrypt").name)).listen(80);`,
+    "node_modules/bcrypt/binding.gyp": "",
   });
   const init = (...args: string[]) =>
     node([path.join(projectRoot, "dist/cli/quorumlog.js"), "sim-init", ...args]);
@@ -110,6 +112,15 @@ export const start = () => new Worker("job.js");`,
     ]);
     expect(new Set(obstacles.map(({ remedy }) => remedy)).size).to.equal(5);
     expect([status, fs.readFileSync("mine.js", "utf8")]).to.deep.equal([1, "mine"]);
+  });
+
+  it("suggests bcryptjs for bcrypt, and uses it once it is installed", () => {
+    expect(init("login.cjs").output).to.include("npm install --save-dev bcryptjs");
+    fs.mkdirSync("node_modules/bcryptjs");
+    fs.writeFileSync("node_modules/bcryptjs/index.js", 'exports.name = "twin";');
+    const { status, output } = init("login.cjs", "--force");
+    expect(status, output).to.equal(0);
+    expect(fs.readFileSync("login.sim.test.mjs", "utf8")).to.include('alias: {"bcrypt":"bcryptjs"}');
   });
 
   it("takes a route and options of Node.js, and replaces a test on request", () => {

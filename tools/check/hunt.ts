@@ -1,6 +1,6 @@
 import * as path from "node:path";
-import { ProgressLine } from "#cli/command/progress-line";
 import { prodScenarios } from "#cli/sim/prod-scenarios";
+import { ProgressLine } from "#prod/base/progress-line";
 import { inParallel } from "#prod/base/worker-pool";
 import { scenarios } from "#scenarios/index";
 import { Cache } from "./cache.ts";

@@ -6,8 +6,8 @@ import { describeEntries } from "../../core/storage/entry-range.ts";
 import { bytesText, counted } from "../../operate/inspect/diagnose/wording.ts";
 import type { BackupProgress } from "../../prod/backup/directory.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import type { ClientRun } from "../client/run.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import { printError } from "../command/report.ts";
 
 /** Runs long work with a progress line. Ctrl-C stops it at its next step. */

@@ -2,9 +2,9 @@ import { addAbortSignal } from "node:stream";
 import type { Retry } from "../../core/base/errors.ts";
 import { mebibyte } from "../../core/base/units.ts";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import type { AppendSource } from "../command/client-options.ts";
 import { inputOf, linesOf, readSource } from "../command/entry-source.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import type { ClientRun } from "./run.ts";
 
 /** Above the limit of every service, which reports its own. It only bounds the memory for an endless input. */

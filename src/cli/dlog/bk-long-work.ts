@@ -1,6 +1,6 @@
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import { Interrupt } from "../command/interrupt.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import { printError } from "../command/report.ts";
 
 /**

@@ -2,12 +2,12 @@ import { Command, InvalidArgumentError } from "commander";
 import { LogError } from "../../core/base/errors.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import { importZookeeper } from "../../prod/metadata/import/import-zookeeper.ts";
 import { participantsMax } from "../../prod/metadata/server-lines.ts";
 import { type Finish, matching, runActions } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { Interrupt } from "../command/interrupt.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import { write } from "../log/log-output.ts";
 import { summaryText } from "./summary.ts";
 

@@ -2,8 +2,8 @@ import { addAbortSignal, type Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
 import { InputError } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import type { LogClient } from "../../prod/index.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import type { LogRequest } from "./log-options.ts";
 
 /**

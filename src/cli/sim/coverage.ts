@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import { scenarios } from "#scenarios/index";
 import { count } from "../../explain/story/lines.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import { byFolder, coverageTable, unexecuted, unexecutedText } from "./coverage-report.ts";
 import { type Coverage, mergeInto } from "./file-coverage.ts";
 import { runInWorkers } from "./seed-workers.ts";

@@ -1,12 +1,15 @@
+import { assertions } from "../../core/base/assert.ts";
+import { pageSizes } from "../../core/base/page-size.ts";
 import { second } from "../../core/base/units.ts";
 import { propertyOf } from "../../explain/story/properties.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import { scenarioOf } from "../../sim/engine/effective.ts";
 import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
 import type { SimRun } from "../../sim/run.ts";
 import { driveShrink } from "../../sim/shrink/driver.ts";
 import { type Candidate, laterMax } from "../../sim/shrink/shrink.ts";
 import type { Interrupt } from "../command/interrupt.ts";
-import { ProgressLine } from "../command/progress-line.ts";
+import { LoopBreaker } from "./loop-breaker.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import type { Simulation } from "./simulation.ts";
@@ -14,6 +17,8 @@ import type { Simulation } from "./simulation.ts";
 /** Events between two checks for an interrupt. Less than a simulated second. */
 const sliceEvents = 500;
 const otherSeeds = 200;
+/** The CPU time after which a slice of events counts as an endless loop. */
+const loopSecondsMin = 5;
 
 /** The smallest run found that violates the same property. */
 export interface Smallest extends Candidate {
@@ -37,6 +42,8 @@ export async function shrinkRun(
   // If the failure occurred during the faults, an attempt need not run long after they end.
   const isEarly = failed.violation.atMicros <= found.duration;
   let runs = 0;
+  const loops = new LoopBreaker(loopSecondsMin);
+  const ambient = { assertions: { ...assertions }, pageSizes: { ...pageSizes } };
   const progress = new ProgressLine();
   const { smallest, minimal } = await driveShrink(found, failed.violation.atMicros, {
     seeds: seedsLike(simulation, found),
@@ -47,14 +54,28 @@ export async function shrinkRun(
     async run({ seed, ...run }, best) {
       let current: SimRun | undefined;
       const isPast = (): boolean => isEarly && (current?.now ?? 0) > run.duration + laterMax;
-      const result = await simulateSeed(simulation, seed, {
-        run: { ...run, ...(run.faultKinds && { decisions: "record" }), assertions: plan.assertions },
-        checkDeterminism: false,
-        stopped: () => isPast() || isStopped(),
-        onStart: (begun) => {
-          current = begun;
-        },
-        sliceEvents,
+      let hasLooped = false;
+      const attempt = () =>
+        simulateSeed(simulation, seed, {
+          run: { ...run, ...(run.faultKinds && { decisions: "record" }), assertions: plan.assertions },
+          checkDeterminism: false,
+          stopped: () => {
+            loops.noteProgress();
+            return hasLooped || isPast() || isStopped();
+          },
+          onStart: (begun) => {
+            current = begun;
+          },
+          sliceEvents,
+        });
+      const result = await loops.race(attempt, () => {
+        hasLooped = true;
+        // No `finally` of the run has been executed.
+        Object.assign(assertions, ambient.assertions);
+        Object.assign(pageSizes, ambient.pageSizes);
+        process.stderr.write(
+          `Warning: a run of seed ${seed} never returned from an event at ${current?.now} us. Shrinking continues without it.\n`,
+        );
       });
       runs += 1;
       progress.showOnTerminal(() => progressText(best, runs));
@@ -62,7 +83,10 @@ export async function shrinkRun(
       const same = violation !== undefined && nameOf(violation) === property;
       return same ? { at: violation.atMicros, decisions: result?.decisions ?? run.decisions } : undefined;
     },
-  }).finally(() => progress.stop());
+  }).finally(() => {
+    progress.stop();
+    loops.close();
+  });
   return { ...smallest, minimal, runs, seconds: seconds() };
 }
 

@@ -103,7 +103,7 @@ export async function simInitCommand(argv: readonly string[]): Promise<number> {
   }
 }
 
-function surveyText({ obstacles, databases, standIns, url, otherPorts }: Survey): string {
+function surveyText({ obstacles, databases, alias, standIns, url, otherPorts }: Survey): string {
   const items = [...new Set(obstacles.map(({ feature }) => feature))].map((name) => {
     const uses = obstacles.filter(({ feature }) => feature === name);
     return `- ${name} (${uses.map(({ place }) => place).join(", ")})\n  ${uses[0]?.remedy}\n`;
@@ -120,6 +120,9 @@ function surveyText({ obstacles, databases, standIns, url, otherPorts }: Survey)
     ...databases.map(
       ({ host, servers, env }) =>
         `The test runs ${servers[0]} on the host ${host}, and sets ${Object.keys(env).join(", ")}.`,
+    ),
+    ...Object.entries(alias).map(
+      ([addon, twin]) => `The test loads ${twin} instead of the native addon ${addon}.`,
     ),
     ...(standIns.length === 0 ? [] : [`The test has stand-ins for ${standIns.join(", ")}.`]),
   ].join("\n");

@@ -4,6 +4,7 @@ import { performance } from "node:perf_hooks";
 import { formatDecisionFile } from "../../explain/decision-file.ts";
 import type { PageOptions } from "../../explain/page/page.ts";
 import { Story } from "../../explain/story/story.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { scenarioOf } from "../../sim/engine/effective.ts";
 import type { RunOptions, RunResult } from "../../sim/engine/scenario.ts";
@@ -11,7 +12,6 @@ import { traceEnd, traceHeader, traceLine } from "../../sim/engine/trace-json.ts
 import type { SimRun } from "../../sim/run.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { writeFully } from "../command/output-fault.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import { progressOf } from "./run-progress.ts";
 import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { jsonOf, replayCommand, report, verdictExitCodes } from "./sim-report.ts";

@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { migrationFiles } from "../databases/postgres.ts";
 import { isDirectory } from "../mounts.ts";
+import { readManifest, serverNeededBy } from "./packages.ts";
 import type { Scan } from "./scan.ts";
 
 export interface DatabaseChoice {
@@ -20,7 +21,7 @@ const kinds = [
     builtIn: "postgres",
     servers: ["PostgreSQL", "database"],
     url: "postgres://app@db:5432/app",
-    prefix: /^(DATABASE|DB|PG|POSTGRES(QL)?)_?/,
+    prefix: /^(DATABASE|DB|PG|POSTGRES(QL)?|TYPEORM)_?/,
     usualVariables: ["DATABASE_URL", "PGHOST"],
   },
   {
@@ -45,13 +46,16 @@ export function chooseDatabases(
   return kinds.flatMap(({ builtIn, servers, url, prefix, usualVariables }) => {
     const holdsUrl = (name: string): boolean => new RegExp(`^${builtIn}\\w*://`).test(`${configured[name]}`);
     const names = [...Object.keys(configured), ...scan.variables, ...usualVariables];
-    if (!scan.servers.has(servers[0]) && !names.some(holdsUrl)) return [];
+    const isUsed =
+      scan.servers.has(servers[0]) || (builtIn === "postgres" && isPostgresOrm(scan, configured, root));
+    if (!isUsed && !names.some(holdsUrl)) return [];
     const { hostname: host, port } = new URL(url);
     const bySuffix: Record<string, string> = {
       URL: url,
       URI: url,
       CONNECTION_STRING: url,
       HOST: host,
+      HOSTNAME: host,
       PORT: port,
     };
     const env: Record<string, string> = {};
@@ -62,6 +66,21 @@ export function chooseDatabases(
     const schema = builtIn === "postgres" ? findSchema(root) : undefined;
     return [{ host, builtIn, servers, env, options: schema === undefined ? {} : { schema } }];
   });
+}
+
+/** An ORM loads its driver itself. A project with several drivers uses the one that its variables name, if any. */
+function isPostgresOrm(scan: Scan, configured: Readonly<Record<string, unknown>>, root: string): boolean {
+  if (!scan.servers.has("database")) return false;
+  const { dependencies, devDependencies } = readManifest(root);
+  const hasDriver = Object.keys({ ...dependencies, ...devDependencies }).some(
+    (name) => serverNeededBy(name) === "PostgreSQL",
+  );
+  const values = Object.values(configured).map(String);
+  const names = (dialect: RegExp): boolean => values.some((value) => dialect.test(value));
+  return (
+    names(/^(pg|postgres(ql)?)$/i) ||
+    (hasDriver && !names(/^((better-)?sqlite3?|mysql2?|mariadb|mssql)(:|$)/i))
+  );
 }
 
 function findSchema(root: string): string | undefined {

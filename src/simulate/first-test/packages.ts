@@ -14,15 +14,40 @@ export interface Manifest {
 
 /** Servers that are not Node.js programs, and the packages that connect to them. */
 const clientsByServer: Readonly<Record<string, readonly string[]>> = {
-  PostgreSQL: ["pg", "postgres", "pg-promise", "pg-boss", "graphile-worker", "@prisma/adapter-pg"],
+  PostgreSQL: [
+    "pg",
+    "postgres",
+    "pg-promise",
+    "pg-boss",
+    "graphile-worker",
+    "@prisma/adapter-pg",
+    "@mikro-orm/postgresql",
+    "@sequelize/postgres",
+    "drizzle-orm/node-postgres",
+    "drizzle-orm/postgres-js",
+  ],
   MySQL: ["mysql", "mysql2", "mariadb"],
   Redis: ["redis", "ioredis", "bullmq", "bull"],
   MongoDB: ["mongodb", "mongoose"],
   Kafka: ["kafkajs"],
   RabbitMQ: ["amqplib"],
   NATS: ["nats"],
-  database: ["@prisma/client", "knex", "sequelize", "typeorm"],
+  database: [
+    "@prisma/client",
+    "knex",
+    "sequelize",
+    "sequelize-typescript",
+    "typeorm",
+    "objection",
+    "bookshelf",
+    "@mikro-orm/core",
+    "@nestjs/sequelize",
+    "@nestjs/typeorm",
+  ],
 };
+
+/** Native addons, and the packages in JavaScript that have the same interface. */
+export const javaScriptTwins: ReadonlyMap<string, string> = new Map([["bcrypt", "bcryptjs"]]);
 
 export function serverNeededBy(name: string): string | undefined {
   return Object.keys(clientsByServer).find((server) => clientsByServer[server]?.includes(name));

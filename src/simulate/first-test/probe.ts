@@ -20,6 +20,8 @@ export interface Survey {
   readonly service: Service;
   readonly obstacles: readonly Obstacle[];
   readonly databases: readonly DatabaseChoice[];
+  /** The option of that name. */
+  readonly alias: Readonly<Record<string, string>>;
   /** Outside hosts that the service names or calls. */
   readonly standIns: readonly string[];
   /** Where other hosts can reach the service. Its scheme is `tcp` if no HTTP request was answered. */
@@ -67,7 +69,7 @@ export async function survey(
   { root, route, signal }: { root: string; route: string | undefined; signal: AbortSignal },
 ): Promise<Survey> {
   const scan = scanSources(given.entry, root);
-  const { hostNames, paths } = scan;
+  const { hostNames, paths, alias } = scan;
   let databases = chooseDatabases(scan, configuredVariables(given, root), root);
   const provided = databases.flatMap(({ servers }) => servers);
   const obstacles = scan.obstacles.filter(
@@ -82,7 +84,7 @@ export async function survey(
       ...Object.fromEntries(databases.map(({ host, builtIn, options }) => [host, { builtIn, options }])),
       ...Object.fromEntries(standIns().map((name) => [name, () => ({})])),
     };
-    const options = { hosts, client, data, root, signal, timeoutSeconds: 3_600, watchdogSeconds: 60 };
+    const options = { hosts, alias, client, data, root, signal, timeoutSeconds: 3_600, watchdogSeconds: 60 };
     const trial = await runTrial(await parseOptions(options, path.join(root, "probe.js")), { seed: 1 });
     const known = standIns().length;
     for (const name of trial.outcome?.unknownNames ?? []) hostNames.add(name);
@@ -100,6 +102,7 @@ export async function survey(
       service,
       obstacles,
       databases,
+      alias,
       standIns: standIns(),
       url: undefined,
       needsHtml: false,
@@ -134,6 +137,7 @@ export async function survey(
     service,
     obstacles: [...obstacles, ...found],
     databases,
+    alias,
     standIns: standIns(),
     url,
     needsHtml,

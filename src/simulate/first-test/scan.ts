@@ -7,7 +7,7 @@ import { isBuiltin } from "node:module";
 import * as path from "node:path";
 import { remedyFor } from "../remedies.ts";
 import { shortPath } from "../text.ts";
-import { findPackage, nativePackages, serverNeededBy } from "./packages.ts";
+import { findPackage, javaScriptTwins, nativePackages, serverNeededBy } from "./packages.ts";
 
 export interface Obstacle {
   readonly feature: string;
@@ -26,6 +26,8 @@ export interface Scan {
   readonly variables: Set<string>;
   /** Those whose client is imported and installed. */
   readonly servers: Set<string>;
+  /** The native addons whose twin in JavaScript is installed. */
+  readonly alias: Record<string, string>;
 }
 
 /** For each built-in module, the feature that is refused, and the use that it takes, if an import is not enough. */
@@ -55,6 +57,7 @@ export function scanSources(entry: string, root: string): Scan {
     paths: new Set(),
     variables: new Set(),
     servers: new Set(),
+    alias: {},
   };
   const files = new Set([entry]);
   const packages = new Set<string>();
@@ -78,15 +81,22 @@ export function scanSources(entry: string, root: string): Scan {
       } else if (specifier.endsWith(".node")) add(`the native addon ${specifier}`, index);
       else if (specifier.startsWith("."))
         files.add(findModule([path.resolve(file, "..", specifier)]) ?? file);
-      else if (!packages.has(name)) {
-        const [server, directory] = [serverNeededBy(name), findPackage(name, path.dirname(file))];
+      else if (!packages.has(name) || serverNeededBy(specifier) !== serverNeededBy(name)) {
+        const [server, directory] = [
+          serverNeededBy(name) ?? serverNeededBy(specifier),
+          findPackage(name, path.dirname(file)),
+        ];
         if (server !== undefined)
           add(`a ${server} server, for ${name}`, index, builtInRemedies[server] ?? serverRemedy);
         if (server !== undefined && directory !== undefined) scan.servers.add(server);
         if (directory === undefined)
           files.add(findModule(aliasTargets(specifier, [path.dirname(entry), root])) ?? file);
         else
-          for (const native of nativePackages(name, directory)) add(`the native addon in ${native}`, index);
+          for (const native of nativePackages(name, directory)) {
+            const twin = javaScriptTwins.get(native);
+            if (twin !== undefined && findPackage(twin, root) !== undefined) scan.alias[native] = twin;
+            else add(`the native addon in ${native}`, index, twin && twinRemedy(native, twin));
+          }
         if ((server ?? directory) !== undefined) packages.add(name);
       }
     }
@@ -102,6 +112,8 @@ const builtInRemedies: Readonly<Record<string, string>> = {
     "Add `cache: redis()` to `hosts`, with `redis` from quorumlog/simulate, and give the service the URL redis://cache in `env`.",
   database: `SQLite needs none. If it is PostgreSQL, add ${postgresRemedy}`,
 };
+const twinRemedy = (addon: string, twin: string): string =>
+  `Run \`npm install --save-dev ${twin}\`, and this command again. The test then has \`alias: { ${addon}: "${twin}" }\`, and the service stays unchanged.`;
 const serverRemedy =
   "Only Node.js programs run. Add a host with a server written in JavaScript, or configure the service to use files or memory.";
 

@@ -36,7 +36,7 @@ export function projectRunner(root: string): Runner {
 
 /** @param file where the test will be written. */
 export function firstTest(
-  { service, databases, standIns, needsHtml, url = "http://app:8080/" }: Survey,
+  { service, databases, alias, standIns, needsHtml, url = "http://app:8080/" }: Survey,
   { header }: Runner,
   file: string,
 ): string {
@@ -74,7 +74,7 @@ it("withstands races, crashes and partitions", () =>
   simulate({
     hosts: {
       ${hosts.join("\n      ")}
-    },
+    },${Object.keys(alias).length === 0 ? "" : `\n    alias: ${JSON.stringify(alias)},`}
     faults: "mixed",
     seeds: 10,
     // Fail if the runs test next to nothing.

@@ -70,6 +70,8 @@ export interface FunctionSource {
 
 /** One start of one host's process, as its bindings and its module loader see it. */
 export interface Guest {
+  /** Shows the watchdog that a long turn is not a hang, because it is loading another module. */
+  noteProgress(): void;
   readonly host: Host;
   readonly events: GuestEvents;
   readonly clock: Clock;

@@ -22,6 +22,8 @@ export interface ProgramPlan {
   /** Options of the `node` command. */
   readonly execArgv?: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** For each package name, the package or the real path to load instead, and the directory to resolve that from. */
+  readonly aliases?: { readonly root: string; readonly targets: Readonly<Record<string, string>> };
   /** The absolute working directory. It is created if it does not exist. */
   readonly cwd: string;
   /** Files that are durable on the disk before the first start, by path relative to `cwd` or absolute. */

@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect } from "chai";
 import { projectRoot } from "../../support/sources.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
@@ -38,6 +39,34 @@ describe("quorumlog sim --shrink", () => {
     const mocha = run(path.join(projectRoot, "node_modules/mocha/bin/mocha.js"), shrunk.test);
     expect(mocha.status, "one test fails").to.equal(1);
     expect(mocha.stdout).to.contain(violation.checker);
+  });
+
+  it("ends although one of its runs loops @slow", function () {
+    this.timeout(120_000);
+    fs.writeFileSync(
+      path.join(directory, "looping.mjs"),
+      `import * as office from ${JSON.stringify(pathToFileURL(office).href)};
+      export const { scenario, createNode } = office;
+      let runs = 0;
+      export function createWorkload(...args) {
+        if (++runs === 3) for (;;);
+        return office.createWorkload(...args);
+      }`,
+    );
+    const seed = ["--seed", String(crashes.seed), ...crashes.options];
+    const { status, stdout, stderr } = run(
+      program,
+      "sim",
+      "--scenario",
+      "./looping.mjs",
+      ...seed,
+      "--shrink-runs",
+      "5",
+      "--json",
+    );
+    expect(stderr).to.include("Shrinking continues without it");
+    expect(status).to.equal(1);
+    expect(JSON.parse(stdout).shrunk.runs).to.be.above(2);
   });
 
   it("leaves a run that passes as it is, and writes nothing for it @slow", () => {

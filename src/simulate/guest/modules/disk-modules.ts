@@ -26,6 +26,8 @@ export class DiskModules {
   }
 
   resolveRequire(specifier: string, parent: string, paths?: readonly string[]): string {
+    const alias = this.#aliasOf(specifier);
+    if (alias !== undefined) return resolveRequire(alias.specifier, alias.parent);
     try {
       return resolveRequire(specifier, parent, paths);
     } catch (error) {
@@ -35,6 +37,11 @@ export class DiskModules {
   }
 
   resolveImport(specifier: string, parentURL: string): string {
+    const alias = this.#aliasOf(specifier);
+    if (alias !== undefined) {
+      const target = alias.specifier.startsWith("/") ? moduleUrl(alias.specifier).href : alias.specifier;
+      return resolveImport(target, moduleUrl(alias.parent).href);
+    }
     try {
       return resolveImport(specifier, parentURL);
     } catch (error) {
@@ -42,6 +49,13 @@ export class DiskModules {
       const { href, search } = new URL(specifier, parentURL);
       return moduleUrl(this.#find(modulePath(href), [""], error)).href + search;
     }
+  }
+
+  /** The replacement is one of the project's packages, whichever module asks for it. */
+  #aliasOf(specifier: string): { readonly specifier: string; readonly parent: string } | undefined {
+    const { aliases } = this.#guest.host.program;
+    if (aliases === undefined || !Object.hasOwn(aliases.targets, specifier)) return undefined;
+    return { specifier: aliases.targets[specifier] as string, parent: `${aliases.root}/package.json` };
   }
 
   #find(path: string, suffixes: readonly string[], notFound: unknown): string {

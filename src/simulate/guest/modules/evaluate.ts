@@ -93,6 +93,7 @@ export class Evaluator {
 
   #execute(module: Progress): void {
     if (!this.#guest.alive) throw terminated;
+    this.#guest.noteProgress();
     const result = module.record.execute();
     if (!module.record.hasAwait) return module.record.completed();
     this.#guest.realm.when(

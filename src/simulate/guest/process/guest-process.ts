@@ -89,6 +89,10 @@ export class GuestProcess implements Guest {
     this.process = this.realm.Object.create(new this.realm.Object());
   }
 
+  noteProgress(): void {
+    this.onTurn(this);
+  }
+
   get alive(): boolean {
     return !this.hasEnded && this.host.process.life === this.generation;
   }

@@ -153,7 +153,11 @@ export class RunState {
     });
     Object.defineProperty(guest.realm.global, assertionsKey, { value: createAssertions(this, guest) });
     Object.defineProperty(guest.realm.global, sqliteKey, { value: createSqliteServices(this.plan, guest) });
+    const compiled = new Set<string>();
     guest.realm.onCompile = (source) => {
+      // A loop that loads the same module again is still a hang.
+      if (!compiled.has(source.filename)) guest.noteProgress();
+      compiled.add(source.filename);
       for (const name of declaredNames(source))
         if (!this.sometimes.has(name)) this.sometimes.set(name, false);
     };
