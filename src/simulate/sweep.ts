@@ -30,6 +30,8 @@ export async function sweep(
   const reached = new Map<string, number>();
   const deadline = performance.now() + (config.budgetMs ?? Number.POSITIVE_INFINITY);
   const unknownNames = new Set<string>();
+  /** By subject, from the lowest seed. */
+  const warned = new Map<string, { readonly seed: number; readonly text: string }>();
   const active = new Map<number, AbortController>();
   let failed: FailedTrial | undefined;
   let first: Trial | undefined;
@@ -67,6 +69,8 @@ export async function sweep(
         for (const [name, isReached] of sometimes)
           reached.set(name, (reached.get(name) ?? 0) + Number(isReached));
         for (const name of trial.outcome.unknownNames) unknownNames.add(name);
+        for (const [subject, text] of trial.outcome.warnings)
+          if (seed <= (warned.get(subject)?.seed ?? seed)) warned.set(subject, { seed, text });
         untested.add(trial.outcome);
         onPassed?.(runs.length);
       }
@@ -99,6 +103,7 @@ export async function sweep(
       ([name]) =>
         `sometimes "${name}" was never true in ${count(runs.length, "seed")}, so that situation is untested.`,
     ),
+    [...warned.values()].map(({ text }) => text).sort(),
     unknownNamesHint([...unknownNames].sort()) ?? [],
   ].flat();
   return {

@@ -89,11 +89,14 @@ describe("simulated hosts @slow", () => {
         await sim.sleep(5_000);
         const whileUp = errors.length;
         await sim.crash("a", "power");
-        await sim.sleep(10_000);
-        return [whileUp, ...errors];
+        // Node.js sends ten probes, one per second.
+        await sim.sleep(9_000);
+        const early = errors.length;
+        await sim.sleep(3_000);
+        return [whileUp, early, ...errors];
       },
     });
-    expect(errors).to.deep.equal([0, [true, "ETIMEDOUT"]]);
+    expect(errors).to.deep.equal([0, 0, [true, "ETIMEDOUT"]]);
   });
 
   it("fails the run when a host exits, unless it may restart", async () => {

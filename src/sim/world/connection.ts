@@ -55,6 +55,8 @@ export class SimConnection implements Connection, EventTarget, Flow {
   dialled: Address | undefined;
   /** Once set, no more callbacks are made. */
   ended = false;
+  /** TCP_USER_TIMEOUT: how long sent data may stay unacknowledged. 0 selects the network's default. */
+  userTimeout: Micros = 0;
   private readonly world: NetworkWorld;
   private readonly generation: number;
   private readonly datagram: boolean;
@@ -115,14 +117,23 @@ export class SimConnection implements Connection, EventTarget, Flow {
     return this.ended && !(this.isFlushing && this.alive && this.other?.ended === false);
   }
 
-  /** A TCP keep-alive probe, which detects a peer that is unreachable or has forgotten the connection. */
-  probe(): void {
+  /**
+   * A TCP keep-alive probe, which detects a peer that is unreachable or has forgotten the connection.
+   * @returns false if it is lost. While data is retransmitted, the timeout for that data applies instead.
+   */
+  probe(): boolean {
     const { other, world } = this;
-    if (this.ended || other === undefined) return;
-    if (this.link.cuts > 0 || other.link.cuts > 0 || !other.host.machineUp) this.markSilent();
-    else if (other.ended)
-      this.endLater(world.scheduler.now + this.link.controlLatency(world.settings), "reset");
+    if (this.ended || other === undefined) return true;
+    if (this.link.cuts > 0 || other.link.cuts > 0 || !other.host.machineUp) return this.silentSince >= 0;
+    if (other.ended) this.endLater(world.scheduler.now + this.link.controlLatency(world.settings), "reset");
     else this.silentSince = -1;
+    return true;
+  }
+
+  /** Gives up on a silent peer. */
+  timeOut(): void {
+    this.notifyPeer("reset");
+    this.closed("timeout");
   }
 
   queuedBytes(): number {
@@ -439,28 +450,21 @@ export class SimConnection implements Connection, EventTarget, Flow {
     this.schedule(this.world.scheduler.now, eventKinds.drained, undefined, 0, this.generation);
   }
 
+  private get silenceMax(): Micros {
+    return this.userTimeout || this.world.settings["network.timeout"];
+  }
+
   private markSilent(): void {
     if (this.silentSince >= 0 || this.ended) return;
-    const { scheduler, settings } = this.world;
-    this.silentSince = scheduler.now;
-    this.schedule(
-      scheduler.now + settings["network.timeout"],
-      eventKinds.silence,
-      undefined,
-      0,
-      this.generation,
-    );
+    this.silentSince = this.world.scheduler.now;
+    this.schedule(this.silentSince + this.silenceMax, eventKinds.silence, undefined, 0, this.generation);
   }
 
   private checkSilence(): void {
     if (this.ended || this.silentSince < 0) return;
-    const { scheduler, settings } = this.world;
-    const due = this.silentSince + settings["network.timeout"];
-    if (scheduler.now < due) this.schedule(due, eventKinds.silence, undefined, 0, this.generation);
-    else {
-      this.notifyPeer("reset");
-      this.closed("timeout");
-    }
+    const due = this.silentSince + this.silenceMax;
+    if (this.world.scheduler.now < due) this.schedule(due, eventKinds.silence, undefined, 0, this.generation);
+    else this.timeOut();
   }
 
   private opened(): void {

@@ -263,6 +263,8 @@ export interface RunOutcome {
   readonly inconclusive: string | undefined;
   /** Whether the condition of each `sometimes` held at least once. */
   readonly sometimes: readonly (readonly [name: string, isReached: boolean])[];
+  /** What the run could not simulate faithfully. Runs that warn of the same subject count as one warning. */
+  readonly warnings: ReadonlyMap<string, string>;
   /** Files that a process looked for outside its working directory and did not find: `a: /etc/app.conf`. */
   readonly missingPaths: readonly string[];
   /** The first files that were not found inside a working directory, relative to it. */

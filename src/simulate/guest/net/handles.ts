@@ -5,7 +5,7 @@ import type { GuestFiles } from "../files/binding.ts";
 import { type Binding, errno } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { Ports, socketAddress } from "./ports.ts";
-import type { SocketAddress, SocketError, TcpStream } from "./stream.ts";
+import type { KeepAlive, SocketAddress, SocketError, TcpStream } from "./stream.ts";
 import { type Request, StreamHandle } from "./stream-handle.ts";
 
 /** What all handles of one process share. */
@@ -16,6 +16,14 @@ interface Kernel {
 }
 
 const statusOf = (error: SocketError | undefined): number => (error === undefined ? 0 : errno(error));
+
+/** The interval and the count are those that Node.js sets. */
+const noKeepAlive: KeepAlive = { idle: 0, interval: second, count: 10, userTimeout: 0 };
+
+/** For the simulator's own servers, which set options that Node.js does not offer. */
+export function setKeepAlive(socket: object, options: KeepAlive): void {
+  (socket as { readonly _handle: TcpHandle | null })._handle?.setKeepAliveOptions(options);
+}
 
 class TcpHandle extends StreamHandle {
   writeQueueSize = 0;
@@ -31,7 +39,7 @@ class TcpHandle extends StreamHandle {
   #onWritten: ((status: number) => void) | undefined;
   #deliverInScope: () => void = () => undefined;
   #unread: Uint8Array | undefined;
-  #keepAlive = 0;
+  #keepAlive = noKeepAlive;
   #isReading = false;
   #isReferenced = true;
   #isClosed = false;
@@ -122,11 +130,15 @@ class TcpHandle extends StreamHandle {
   }
 
   setKeepAlive(isEnabled: boolean, seconds = 0): number {
-    const interval = isEnabled ? seconds * second : 0;
+    const idle = isEnabled ? seconds * second : 0;
     // HTTP agents set it again after every request.
-    if (interval !== this.#keepAlive) this.#stream?.keepAlive(interval);
-    this.#keepAlive = interval;
+    if (idle !== this.#keepAlive.idle) this.setKeepAliveOptions({ ...noKeepAlive, idle });
     return 0;
+  }
+
+  setKeepAliveOptions(options: KeepAlive): void {
+    this.#keepAlive = options;
+    this.#stream?.keepAlive(options);
   }
 
   ref(): void {

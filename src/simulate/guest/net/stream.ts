@@ -26,6 +26,17 @@ export interface SocketAddress {
   readonly port: number;
 }
 
+/** The options of a socket that detect a silent peer. Source: tcp(7). */
+export interface KeepAlive {
+  /** The silence before the first probe. 0 disables the probes. */
+  readonly idle: Micros;
+  readonly interval: Micros;
+  /** This many lost probes end the connection. */
+  readonly count: number;
+  /** Unless it is 0, it replaces `count`, and also limits how long sent data may stay unacknowledged. */
+  readonly userTimeout: Micros;
+}
+
 /** Beyond this, a write blocks and unread data slows down the sender. */
 const bufferBytes = 256 * kibibyte;
 const splitProbability = 0.05;
@@ -54,11 +65,15 @@ export class TcpStream implements PipeEvents {
   /** The process cannot read what has arrived. */
   private isStalled = false;
   private keepAliveTimer: Timer | undefined;
+  /** When data or the answer to a probe last arrived, and the probes that were lost since. */
+  private heardAt: Micros;
+  private lostProbes = 0;
 
   /** @param open dials, or returns the connection that was accepted. */
   constructor(guest: Guest, local: SocketAddress, open: (pipe: SimPipe) => SimConnection) {
     this.guest = guest;
     this.local = local;
+    this.heardAt = guest.clock.monotonic();
     this.pipe = new SimPipe(guest.host.world.network);
     this.connection = open(this.pipe);
     this.pipe.attach(this.connection, this);
@@ -120,14 +135,23 @@ export class TcpStream implements PipeEvents {
     if (!this.isBackedUp) this.connection.close();
   }
 
-  /** @param interval 0 disables the probes. */
-  keepAlive(interval: Micros): void {
+  keepAlive(options: KeepAlive): void {
+    const { idle, interval, count, userTimeout } = options;
+    const { connection } = this;
     const { clock } = this.guest;
+    connection.userTimeout = userTimeout;
     this.keepAliveTimer?.cancel();
-    if (interval === 0 || this.isLost || this.isClosed) return;
-    this.keepAliveTimer = clock.at(clock.monotonic() + interval, () => {
-      this.connection.probe();
-      this.keepAlive(interval);
+    if (idle === 0 || this.isLost || this.isClosed) return;
+    const due = this.lostProbes > 0 ? clock.monotonic() + interval : this.heardAt + idle;
+    this.keepAliveTimer = clock.at(Math.max(due, clock.monotonic()), () => {
+      const silence = clock.monotonic() - this.heardAt;
+      const isExpired = userTimeout > 0 ? silence >= userTimeout : this.lostProbes >= count;
+      if (this.lostProbes > 0 && isExpired) return connection.timeOut();
+      if (silence >= idle) {
+        if (connection.probe()) this.heard();
+        else this.lostProbes += 1;
+      }
+      this.keepAlive(options);
     });
   }
 
@@ -138,6 +162,7 @@ export class TcpStream implements PipeEvents {
 
   receive(bytes: Uint8Array): void {
     if (this.isClosed) return this.pipe.reset();
+    this.heard();
     if (this.isDialled) this.log.received();
     if (this.awaitsReply && !this.isStalled)
       this.stall(this.guest.host.stallOfReply(this.connection.link.to.id));
@@ -174,6 +199,11 @@ export class TcpStream implements PipeEvents {
 
   private get isDialled(): boolean {
     return this.connection.dialled !== undefined;
+  }
+
+  private heard(): void {
+    this.heardAt = this.guest.clock.monotonic();
+    this.lostProbes = 0;
   }
 
   private stall(time: Micros): void {

@@ -73,6 +73,7 @@ async function simulate(request: RunRequest, state: RunState): Promise<RunOutcom
     idle: idleReason(timeline.client),
     inconclusive: state.inconclusive,
     sometimes: [...state.sometimes],
+    warnings: timeline.warnings,
     missingPaths: [...timeline.missingPaths],
     missingInCwd: timeline.missingInCwd,
     unknownNames: [...timeline.unknownNames],

@@ -118,7 +118,8 @@ export class Supervisor {
     const { run, host } = this;
     this.isListening = false;
     if (guest !== undefined) run.retire(guest);
-    findDatabase(this.plan.name)?.ended(how);
+    const database = findDatabase(this.plan.name);
+    if (database !== undefined) return database.ended(how);
     const unsynced = how === "power" && host !== undefined ? describeUnsynced(host) : undefined;
     if (unsynced !== undefined) run.timeline.note(this.plan.name, `had not synced ${unsynced}`);
   }

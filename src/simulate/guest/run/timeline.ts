@@ -7,6 +7,7 @@ const eventsKept = 10_000;
 const lineCharsMax = 2_000;
 const missingPathsMax = 20;
 const unknownNamesMax = 20;
+const warningsMax = 10;
 
 /** The client's host name. */
 export const clientName = "client";
@@ -17,6 +18,8 @@ export class Timeline {
   readonly missingPaths: Set<string> = new Set();
   readonly missingInCwd: RunOutcome["missingInCwd"][number][] = [];
   readonly unknownNames: Set<string> = new Set();
+  /** By subject. */
+  readonly warnings: Map<string, string> = new Map();
   /** The TCP ports on which each host has ever listened. */
   readonly ports: Map<string, Set<number>> = new Map();
   readonly fixedPorts: Map<string, readonly number[]> = new Map();
@@ -67,7 +70,14 @@ export class Timeline {
     this.add({ kind: "note", at: this.now(), host, text });
   }
 
+  /** Only the first warning about a subject is kept. */
+  warn(subject: string, text: string): void {
+    if (this.warnings.size < warningsMax && !this.warnings.has(subject)) this.warnings.set(subject, text);
+  }
+
   fault(host: string, fault: string, detail: string): void {
+    // A database server keeps no data on the simulated disk.
+    if (fault === "unsynced-survives" && this.databases.has(host)) return;
     this.add({ kind: "fault", at: this.now(), host, fault, detail });
   }
 
