@@ -1762,7 +1762,7 @@ interface RecoveredEvent extends At {
 }
 
 interface RedisOptions extends DatabaseOptions {
-  readonly persistence?: "always" | "everysec" | "none";
+  readonly persistence?: "always" | "everysec" | "snapshots" | "none";
   readonly password?: string;
 }
 
@@ -1934,6 +1934,7 @@ interface RunOutcome {
   readonly idle: string | undefined;
   readonly inconclusive: string | undefined;
   readonly sometimes: readonly (readonly [name: string, isReached: boolean])[];
+  readonly warnings: ReadonlyMap<string, string>;
   readonly missingPaths: readonly string[];
   readonly missingInCwd: readonly {
     readonly host: string;

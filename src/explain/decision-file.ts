@@ -15,6 +15,8 @@ interface Regression {
   readonly symptom: string;
   /** The seed that failed, before shrinking. */
   readonly foundBy: number;
+  /** Of the simulated network and databases. Release 0.4 wrote none. */
+  readonly revision?: number;
 }
 
 /** A replayable run: its settings, and every random decision that departed from the default. */

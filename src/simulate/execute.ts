@@ -3,7 +3,7 @@ import type { Config } from "./config.ts";
 import { withDebugger } from "./debugging.ts";
 import { closeChildren } from "./pool.ts";
 import { type Origin, type Report, report } from "./report.ts";
-import { type Replay, replayParameters, replaySaved } from "./saved-failures.ts";
+import { outdatedNote, type Replay, replayParameters, replaySaved } from "./saved-failures.ts";
 import { type Shrunk, shrinkTrial } from "./shrinking.ts";
 import { type Sweep, sweep } from "./sweep.ts";
 import { type FailedTrial, withTimeline } from "./trial.ts";
@@ -21,7 +21,7 @@ interface Execution {
 }
 
 const replayDiffers =
-  "The replayed run passed, but differs from the recorded one, because the code, the file or Node.js has changed. Run all seeds to confirm a fix.";
+  "The replayed run passed, but differs from the recorded one, because the code, the file, Node.js or quorumlog has changed. Run all seeds to confirm a fix.";
 
 /** Runs the replay, or the saved failures and the seeds, then shrinks and reports the first failure. */
 export async function execute(
@@ -55,10 +55,14 @@ export async function execute(
     );
     const rest = { ...swept, replayed, warnings: [...warnings, ...swept.warnings] };
     if (lowest === undefined) {
+      const outdated = file && outdatedNote(file);
       const differs = file?.traceHash !== undefined && file.traceHash !== rest.first?.outcome?.traceHash;
       return {
         ...rest,
-        warnings: [...rest.warnings, ...(differs ? [replayDiffers] : [])],
+        warnings: [
+          ...rest.warnings,
+          ...(differs ? [`${replayDiffers}${outdated ? ` The file ${outdated}.` : ""}`] : []),
+        ],
         failure: undefined,
       };
     }

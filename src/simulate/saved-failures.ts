@@ -25,13 +25,22 @@ export interface Regressions {
   readonly recurred?: { readonly path: string; readonly trial: FailedTrial; readonly foundBy: number };
 }
 
+/** Increase it when the simulated world behaves differently, so that saved faults may have another effect. */
+const revision = 1;
+
+/** Explains why a file's run may pass although its bug is not fixed. */
+export function outdatedNote({ regression }: DecisionFile): string | undefined {
+  if (regression === undefined || regression.revision === revision) return undefined;
+  return "was saved by an earlier release, whose TCP timeouts and databases differed from Linux and the real servers, so its faults may no longer reach the bug";
+}
+
 export function replayParameters({ seed, durationMicros, settings, decisions }: DecisionFile): Parameters {
   return { seed, duration: durationMicros, settings, decisions };
 }
 
 /** What a decision file needs to serve as a regression test. It holds no paths, so it works in any checkout. */
 export function regressionFields(plan: Plan, problem: Problem, foundBy: number): DecisionFile["regression"] {
-  return { setup: setupHash(plan), symptom: symptomHash(problem), foundBy };
+  return { setup: setupHash(plan), symptom: symptomHash(problem), foundBy, revision };
 }
 
 export function holdsOtherRegression(name: string, { seed, decisions }: RunOutcome): boolean {
@@ -75,6 +84,11 @@ export async function replaySaved(
     if (isFailed(trial))
       return { ...result, recurred: { path: saved, trial, foundBy: file.regression.foundBy } };
     result.replayed.push(saved);
+    const outdated = trial.outcome?.traceHash === file.traceHash ? undefined : outdatedNote(file);
+    if (outdated !== undefined)
+      result.warnings.push(
+        `${saved} passes, but ${outdated}. Delete it, and rely on the seeds, or save it again with the fix reverted.`,
+      );
   }
   return result;
 }

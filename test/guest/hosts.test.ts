@@ -44,7 +44,7 @@ describe("simulated hosts @slow", () => {
         return [...codes, await fetch("http://nowhere/").catch((error) => error.cause.code)];
       },
     });
-    expect(codes).to.deep.equal(["ECONNREFUSED", "ETIMEDOUT", "ENOTFOUND"]);
+    expect(codes).to.deep.equal(["ECONNREFUSED", "UND_ERR_CONNECT_TIMEOUT", "ENOTFOUND"]);
   });
 
   it("delays a request for as long as a pause or a partition lasts", async () => {

@@ -20,6 +20,7 @@ describe("Redis in a simulation", () => {
   for (const [persistence, kept] of [
     ["always", ["1", "1", null]],
     ["everysec", ["1", null, null]],
+    ["snapshots", [null, null, null]],
     ["none", [null, null, null]],
   ])
     it(`with the persistence ${persistence}, keeps ${JSON.stringify(kept)} of an old, a new and an expiring key`, async () => {
@@ -29,6 +30,7 @@ describe("Redis in a simulation", () => {
 
   for (const [fault, persistence, keepsAll] of [
     ["gracefulRestart", "everysec", true],
+    ["gracefulRestart", "snapshots", true],
     ["crashNode", "everysec", false],
     ["wipe", "always", false],
   ])
@@ -41,6 +43,23 @@ describe("Redis in a simulation", () => {
       expect(faults).not.to.deep.equal({});
       expect(value.stored >= value.acknowledged).to.equal(keepsAll);
     });
+
+  it("reports its persistence, and falls back to the last snapshot as a stock server does", async () => {
+    const options = { timeoutSeconds: 400 };
+    expect((await runClient("snapshots", { persistence: "snapshots" }, options)).value).to.deep.equal({
+      reported: ["appendonly", "no", "appendfsync", "everysec"],
+      kept: Array(2).fill(["1", null]),
+    });
+    const { reported } = (await runClient("snapshots", {}, options)).value;
+    expect(reported).to.deep.equal(["appendonly", "yes", "appendfsync", "always"]);
+  });
+
+  it("derives Lua's random numbers from the seed", async () => {
+    const values = [];
+    for (const seed of [1, 2, 1])
+      values.push((await runClient("random", {}, { seed, seeds: undefined })).value);
+    expect(values[0]).to.equal(values[2]).and.not.equal(values[1]);
+  });
 
   it("expires keys and ends waits on simulated time", async () => {
     expect((await runClient("expiry", {}, { timeoutSeconds: 700 })).value).to.deep.equal({

@@ -10,6 +10,7 @@ import {
 import { Cpu } from "./cpu.ts";
 import type { Flow } from "./host-links.ts";
 import type { Link, LinkService } from "./link.ts";
+import { finInterval, orphanTimeout, retransmitAfter } from "./linux-tcp.ts";
 import type { NetworkWorld } from "./network.ts";
 import type { SimProcess } from "./process.ts";
 import { type EventKind, type EventTarget, eventKinds, type SimEvent, turnInput } from "./scheduler.ts";
@@ -91,6 +92,8 @@ export class SimConnection implements Connection, EventTarget, Flow {
   private busyUntil: Micros = 0;
   /** When frames stopped getting through, or -1 while all arrive. */
   private silentSince: Micros = -1;
+  /** When the silence is checked next. Any earlier event is left over from a former silence. */
+  private silenceCheckAt: Micros = 0;
 
   constructor(world: NetworkWorld, host: SimProcess, link: Link, service: string) {
     this.world = world;
@@ -124,7 +127,7 @@ export class SimConnection implements Connection, EventTarget, Flow {
   probe(): boolean {
     const { other, world } = this;
     if (this.ended || other === undefined) return true;
-    if (this.link.cuts > 0 || other.link.cuts > 0 || !other.host.machineUp) return this.silentSince >= 0;
+    if (!this.reaches(other)) return this.silentSince >= 0;
     if (other.ended) this.endLater(world.scheduler.now + this.link.controlLatency(world.settings), "reset");
     else this.silentSince = -1;
     return true;
@@ -223,15 +226,37 @@ export class SimConnection implements Connection, EventTarget, Flow {
     this.schedule(at, eventKinds.closed, reason, hashText(reason), this.generation);
   }
 
-  /** Notifies the peer that this end has closed, if the network allows. */
-  notifyPeer(reason: CloseReason): void {
+  /** Notifies the peer that this end has closed, if the network allows. @param isFin a kernel repeats a FIN, but not a reset. */
+  notifyPeer(reason: CloseReason, isFin: boolean = reason === "closed"): void {
     const { other } = this;
     if (other === undefined || other.ended) return;
     const delay = this.world.breakDelay(this.link, reason);
-    if (delay === undefined) return;
     const { now } = this.world.scheduler;
+    if (delay === undefined) {
+      if (this.isOfProgram && isFin && this.link.cuts > 0) this.repeatFin(now + orphanTimeout);
+      return;
+    }
     // A close arrives after the frames that were sent before it. A reset overtakes them.
     other.endLater(Math.max(now + delay, reason === "closed" ? this.lastArrival : 0), reason);
+  }
+
+  private repeatFin(until: Micros): void {
+    const { scheduler } = this.world;
+    scheduler.call(scheduler.now + finInterval, () => {
+      if (!this.host.machineUp || scheduler.now > until) return;
+      if (this.link.cuts > 0) this.repeatFin(until);
+      // The frames that the partition has held back are lost, so the stream must not look complete.
+      else this.notifyPeer("reset");
+    });
+  }
+
+  private reaches(other: SimConnection): boolean {
+    return this.link.cuts === 0 && other.link.cuts === 0 && other.host.machineUp;
+  }
+
+  /** The connections of Node.js programs behave as those of Linux do. */
+  private get isOfProgram(): boolean {
+    return this.world.isOfProgram(this);
   }
 
   /** Sends the frames that were held back by a partition that has now healed. */
@@ -451,19 +476,36 @@ export class SimConnection implements Connection, EventTarget, Flow {
   }
 
   private get silenceMax(): Micros {
-    return this.userTimeout || this.world.settings["network.timeout"];
+    const { programTimeout, settings } = this.world;
+    return this.userTimeout || (this.isOfProgram ? programTimeout : settings["network.timeout"]);
   }
 
   private markSilent(): void {
     if (this.silentSince >= 0 || this.ended) return;
     this.silentSince = this.world.scheduler.now;
-    this.schedule(this.silentSince + this.silenceMax, eventKinds.silence, undefined, 0, this.generation);
+    this.scheduleSilenceCheck();
+  }
+
+  private scheduleSilenceCheck(): void {
+    const { now } = this.world.scheduler;
+    const due = this.silentSince + this.silenceMax;
+    this.silenceCheckAt = this.isOfProgram
+      ? Math.min(due, now + retransmitAfter(now - this.silentSince))
+      : due;
+    this.schedule(this.silenceCheckAt, eventKinds.silence, undefined, 0, this.generation);
   }
 
   private checkSilence(): void {
     if (this.ended || this.silentSince < 0) return;
-    const due = this.silentSince + this.silenceMax;
-    if (this.world.scheduler.now < due) this.schedule(due, eventKinds.silence, undefined, 0, this.generation);
+    const { other } = this;
+    const { now } = this.world.scheduler;
+    if (this.isOfProgram && now < this.silenceCheckAt) return;
+    if (this.isOfProgram && other !== undefined && this.reaches(other)) {
+      this.silentSince = -1;
+      // The retransmission reaches a machine that has forgotten the connection.
+      if (other.ended || !other.alive)
+        this.endLater(now + this.link.controlLatency(this.world.settings), "reset");
+    } else if (now < this.silentSince + this.silenceMax) this.scheduleSilenceCheck();
     else this.timeOut();
   }
 

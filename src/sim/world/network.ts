@@ -14,6 +14,7 @@ import { SimConnection } from "./connection.ts";
 import type { Decisions } from "./decisions.ts";
 import { HostLinks } from "./host-links.ts";
 import { Link } from "./link.ts";
+import { connectTimeout, dataTimeout } from "./linux-tcp.ts";
 import type { SimProcess } from "./process.ts";
 import type { SeededRandom } from "./random.ts";
 import {
@@ -116,6 +117,8 @@ export class NetworkWorld implements EventTarget {
   readonly hostLinks: HostLinks;
   readonly scheduler: Scheduler;
   readonly settings: WorldSettings;
+  /** Replaces `network.timeout` for the connections of Node.js programs. */
+  programTimeout: Micros = dataTimeout;
   /** The loss probability for frames between nodes. Applies if it exceeds `network.loss`. */
   peerLoss = 0;
   private readonly random: SeededRandom;
@@ -291,7 +294,10 @@ export class NetworkWorld implements EventTarget {
     const { settings, scheduler } = this;
     const back = this.link(machine, end.host);
     if (end.link.cuts > 0 || back.cuts > 0 || !machine.machineUp) {
-      const left = settings["network.timeout"] - waited;
+      const timeout = this.isOfProgram(end)
+        ? Math.min(connectTimeout, this.programTimeout)
+        : settings["network.timeout"];
+      const left = timeout - waited;
       if (end.service !== anyProtocol || left <= synInterval) end.endLater(scheduler.now + left, "timeout");
       else {
         const subject: Dial = { end, address, waited: waited + synInterval };
@@ -323,7 +329,7 @@ export class NetworkWorld implements EventTarget {
   onProcessExit(host: SimProcess, how: "kill" | "power"): void {
     for (const end of this.ends(host)) {
       end.ended = true;
-      if (how === "kill") end.notifyPeer("reset");
+      if (how === "kill") end.notifyPeer("reset", true);
       // Discard the unread frames. Their sender finds out as it does for any other lost frame.
       else end.setReading(true);
     }
@@ -355,6 +361,10 @@ export class NetworkWorld implements EventTarget {
       /\b(?:bookie )?(10(?:\.\d+){3}:\d+)\b/g,
       (found, address) => this.machines.get(address)?.id ?? found,
     );
+  }
+
+  isOfProgram({ service }: SimConnection): boolean {
+    return service === anyProtocol;
   }
 
   /** How long a break takes to reach the other end; undefined when it never does. */

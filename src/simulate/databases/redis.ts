@@ -4,8 +4,8 @@ import type { DatabaseHost, DatabaseKind, DatabaseOptions } from "./hosts.ts";
 
 /** The options of `redis`. */
 export interface RedisOptions extends DatabaseOptions {
-  /** A crash keeps everything (`always`, the default), loses up to a second (`everysec`), or loses all (`none`). */
-  readonly persistence?: "always" | "everysec" | "none";
+  /** A crash keeps everything (`always`, the default), loses up to a second (`everysec`), loses all since the last snapshot, as a stock server does (`snapshots`), or loses all (`none`). */
+  readonly persistence?: "always" | "everysec" | "snapshots" | "none";
   /** The password of the user `default`. Default: none. */
   readonly password?: string;
 }
@@ -18,8 +18,13 @@ export function redis(options: RedisOptions = {}): DatabaseHost {
 export const redisKind: DatabaseKind = {
   keys: ["persistence", "password"],
   parse(option, { persistence = "always", password }) {
-    if (persistence !== "always" && persistence !== "everysec" && persistence !== "none")
-      throw invalid(`${option}.persistence`, '"always", "everysec" or "none"', persistence);
+    if (
+      persistence !== "always" &&
+      persistence !== "everysec" &&
+      persistence !== "snapshots" &&
+      persistence !== "none"
+    )
+      throw invalid(`${option}.persistence`, '"always", "everysec", "snapshots" or "none"', persistence);
     const settings: RedisSettings = {
       persistence,
       password: password === undefined ? undefined : checkedString(`${option}.password`, password),

@@ -23,6 +23,21 @@ const clients = {
       scripts: await redis.script("exists", script),
     };
   },
+  async snapshots(sim) {
+    const redis = connect();
+    const reported = await redis.config("get", "append*");
+    await redis.mset(Array.from({ length: 100 }, (_, n) => [`old${n}`, 1]).flat());
+    await sim.sleep(301_000);
+    await redis.set("new", 1);
+    const kept = [];
+    for (const value of [2, 3]) {
+      await redis.set("old0", value);
+      await sim.restart("cache");
+      kept.push(await redis.mget("old0", "new"));
+    }
+    return { reported, kept };
+  },
+  random: () => connect().eval("return math.random(1000000000)", 0),
   async count(sim) {
     const redis = connect();
     let acknowledged = 0;

@@ -10,7 +10,24 @@ export const expected = {
   afterGroupDeletion: ["NOGROUP", "NOGROUP"],
   afterInvalidArgument: "1",
   fromLua: ["6963200000503813", "1700000000123"],
+  luaApi: { missing: [], replicates: 1, hasDistinctDraws: true },
 };
+
+const luaNames = Object.entries({
+  redis: `call pcall error_reply status_reply sha1hex log setresp set_repl replicate_commands breakpoint debug acl_check_cmd
+    LOG_DEBUG LOG_VERBOSE LOG_NOTICE LOG_WARNING REPL_ALL REPL_AOF REPL_REPLICA REPL_SLAVE REPL_NONE REDIS_VERSION REDIS_VERSION_NUM`,
+  struct: "pack unpack size",
+  cjson: "encode decode",
+  cmsgpack: "pack unpack",
+  bit: "tobit tohex bnot bor band bxor lshift rshift arshift rol ror bswap",
+}).flatMap(([library, names]) => names.split(/\s+/).map((name) => `${library}.${name}`));
+const findMissing = `local libraries, missing = {redis = redis, struct = struct, cjson = cjson, cmsgpack = cmsgpack, bit = bit}, {}
+  for _, path in ipairs(ARGV) do
+    local library, name = string.match(path, "(.*)%.(.*)")
+    if libraries[library][name] == nil then table.insert(missing, path) end
+  end
+  return missing`;
+const draw = "return math.random(1000000000)";
 
 export default async function client({ data: address }, ioredis = import("ioredis")) {
   const { Redis } = await ioredis;
@@ -93,8 +110,14 @@ export default async function client({ data: address }, ioredis = import("ioredi
     0,
   );
   const [afterInvalidArgument, ...fromLua] = await redis.mget("a", "b", "c");
+  const luaApi = {
+    missing: await redis.eval(findMissing, 0, ...luaNames),
+    replicates: await redis.eval("redis.set_repl(redis.REPL_ALL) return redis.replicate_commands()", 0),
+    hasDistinctDraws: new Set([await redis.eval(draw, 0), await redis.eval(draw, 0)]).size === 2,
+  };
   await redis.quit();
   return {
+    luaApi,
     messages,
     leftAfterScans,
     sparseScans,

@@ -12,6 +12,8 @@ export async function beginRun(state: RunState, seed: number, options: RunOption
   const create = (scenario: Scenario): Simulation => {
     const run = new Simulation(scenario, seed, options);
     if (state.preparation !== undefined) run.deferFaults();
+    if ("network.timeout" in state.plan.faults)
+      run.world.network.programTimeout = run.settings["network.timeout"];
     state.simulation = run;
     return run;
   };

@@ -3,6 +3,7 @@ import { inRealm } from "../../run/in-realm.ts";
 import { corrections } from "./corrections.ts";
 import type { Library } from "./library.ts";
 import type { Context, Executor, Keyspace, Plan, Result, ResultStream, Session } from "./library-types.ts";
+import { type Persistence, persistenceReports } from "./persistence.ts";
 import { scan } from "./scan.ts";
 
 /** Redis 8.0 has these, so an error reply would mislead. Names with a dot belong to its modules. */
@@ -45,13 +46,18 @@ async function replyInParts(stream: ResultStream, { pushQueue }: Session): Promi
 }
 
 /** @param refuse called with the name of a command that is not simulated. */
-export function createExecutor({ core, realm }: Library, refuse: (name: string) => void): Executor {
+export function createExecutor(
+  { core, realm }: Library,
+  persistence: Persistence,
+  refuse: (name: string) => void,
+): Executor {
   const { RedisResult, RedisCommandError, WrongNumberOfArgumentsError } = core;
   const executor = core.createRedisCommandExecutor();
   const parse = executor.plan.bind(executor);
 
+  const ownCorrections = { ...corrections, ...persistenceReports(persistence) };
   const execute = (name: string, args: readonly Buffer[], context: Context): Result | Promise<Result> => {
-    const correction = corrections[name];
+    const correction = ownCorrections[name];
     const correct = (result: Result): Result =>
       correction === undefined ? result : RedisResult.create(correction(result.value, args, context));
     try {

@@ -2,7 +2,7 @@
 import type { Context, Reply } from "./library-types.ts";
 import { bulkString, plainReply } from "./replies.ts";
 
-type Correction = (reply: Reply, args: readonly Buffer[], context: Context) => Reply;
+export type Correction = (reply: Reply, args: readonly Buffer[], context: Context) => Reply;
 
 const storingCommands = ["sunion", "sinter", "sdiff", "zunion", "zinter", "zdiff", "zrange"].map(
   (name) => `${name}store`,

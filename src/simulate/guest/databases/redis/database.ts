@@ -9,11 +9,12 @@ import { type Database, DatabaseSetupError } from "../database.ts";
 import { findPackage } from "../packages.ts";
 import { type Library, loadLibrary } from "./library.ts";
 import { Listener } from "./listener.ts";
+import { isSnapshotDue } from "./persistence.ts";
 import { errorText, plainReply } from "./replies.ts";
 import { RedisServer, type SavedData } from "./server.ts";
 
 export interface RedisSettings {
-  readonly persistence: "always" | "everysec" | "none";
+  readonly persistence: "always" | "everysec" | "snapshots" | "none";
   readonly password: string | undefined;
 }
 
@@ -50,12 +51,17 @@ class RedisDatabase implements Database {
   #queriedDatabase = 0;
   /** What a crash would leave, if that is not everything. */
   #synced: { readonly at: Micros; readonly data: SavedData } | undefined;
+  /** The last one, with `snapshots`. */
+  #snapshot: { readonly at: Micros; readonly changes: number; readonly data?: SavedData } = {
+    at: 0,
+    changes: 0,
+  };
 
   constructor(run: RunState, library: Library, settings: RedisSettings) {
     this.#run = run;
     this.#library = library;
     this.#settings = settings;
-    this.#server = new RedisServer(library, settings.password, undefined);
+    this.#server = new RedisServer(library, settings, undefined);
   }
 
   start(guest: Guest): void {
@@ -67,15 +73,32 @@ class RedisDatabase implements Database {
     this.#listener = new Listener(guest, this.#library.core, this.#server, () => this.#beforeCommands());
     guest.process.on("SIGTERM", () => {
       this.#synced = undefined;
+      if (this.#settings.persistence === "snapshots") this.#takeSnapshot();
       guest.process.exit(0);
     });
   }
 
   ended(): void {
     this.#listener = undefined;
-    this.#reload(
-      this.#settings.persistence === "none" ? undefined : (this.#dataBeforeUnsynced() ?? this.#server.save()),
-    );
+    this.#reload(this.#durableData());
+  }
+
+  #durableData(): SavedData | undefined {
+    const { persistence } = this.#settings;
+    if (persistence === "none") return undefined;
+    if (persistence !== "snapshots") return this.#dataBeforeUnsynced() ?? this.#server.save();
+    this.#takeDueSnapshot();
+    return this.#snapshot.data;
+  }
+
+  /** Data changes only with commands, so a snapshot that became due since the last one can still be taken. */
+  #takeDueSnapshot(): void {
+    const { at, changes } = this.#snapshot;
+    if (isSnapshotDue(this.#run.now - at, this.#server.changes - changes)) this.#takeSnapshot();
+  }
+
+  #takeSnapshot(): void {
+    this.#snapshot = { at: this.#run.now, changes: this.#server.changes, data: this.#server.save() };
   }
 
   query({ statement, parameters }: Query, done: (result: QueryResult) => void): void {
@@ -114,6 +137,7 @@ class RedisDatabase implements Database {
 
   /** With `everysec`, a sync follows one second after the first command that the last sync has not covered. */
   #beforeCommands(): void {
+    if (this.#settings.persistence === "snapshots") this.#takeDueSnapshot();
     if (this.#settings.persistence === "everysec" && this.#dataBeforeUnsynced() === undefined)
       this.#synced = { at: this.#run.now, data: this.#server.save() };
   }
@@ -125,6 +149,7 @@ class RedisDatabase implements Database {
 
   #reload(data: SavedData | undefined): void {
     this.#synced = undefined;
-    this.#server = new RedisServer(this.#library, this.#settings.password, data);
+    this.#server = new RedisServer(this.#library, this.#settings, data);
+    if (this.#settings.persistence === "snapshots") this.#takeSnapshot();
   }
 }

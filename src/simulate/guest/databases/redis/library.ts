@@ -67,5 +67,10 @@ export async function loadLibrary(
   realm.compile(source)(module, require, Buffer, AbortController);
   const core = module.exports;
   const lua = new core.RedisLuaRuntime(await require("lua-redis-wasm").load({ profile: "redis-8.0" }));
-  return { core, realm, nowMs, lua: { eval: (script, ...rest) => lua.eval(correctScript(script), ...rest) } };
+  return {
+    core,
+    realm,
+    nowMs,
+    lua: { eval: (script, ...rest) => lua.eval(correctScript(script, random), ...rest) },
+  };
 }

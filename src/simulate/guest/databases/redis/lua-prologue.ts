@@ -1,6 +1,7 @@
 /**
  * The Lua engine would round the numbers in `redis.call` to 14 digits, and limit `%d` to 32 bits. The scores of
  * BullMQ's delayed jobs have 16 digits, and a time in milliseconds has 41 bits. Its `os.clock` is the real one.
+ * It also lacks the members of `redis` that concern replication, debugging and ACLs.
  */
 const prologue = `local redis, string, os = redis, string, {clock = function() return 0 end} do
   local sprintf = string.format
@@ -30,10 +31,19 @@ const prologue = `local redis, string, os = redis, string, {clock = function() r
       return call(unpack(args, 1, count))
     end
   end
-  redis = setmetatable({call = exact(redis.call), pcall = exact(redis.pcall)}, {__index = redis})
+  redis = setmetatable({
+    call = exact(redis.call), pcall = exact(redis.pcall),
+    replicate_commands = function() return true end,
+    acl_check_cmd = function() return true end,
+    set_repl = function() end, debug = function() end, breakpoint = function() return false end,
+    REPL_NONE = 0, REPL_AOF = 1, REPL_REPLICA = 2, REPL_SLAVE = 2, REPL_ALL = 3,
+    REDIS_VERSION = "8.0.0", REDIS_VERSION_NUM = 524288,
+  }, {__index = redis})
 end; `.replace(/\s+/g, " ");
 
-/** The lines keep their numbers. A first line of flags becomes a comment. */
-export function correctScript(script: Buffer): Buffer {
-  return Buffer.from(prologue + script.toString("latin1").replace(/^#!/, "--"), "latin1");
+/** The lines keep their numbers. A first line of flags becomes a comment. @param random in [0, 1). */
+export function correctScript(script: Buffer, random: () => number): Buffer {
+  const text = script.toString("latin1").replace(/^#!/, "--");
+  const seeding = text.includes("random") ? `math.randomseed(${Math.floor(random() * 2 ** 31)}); ` : "";
+  return Buffer.from(prologue + seeding + text, "latin1");
 }

@@ -1,6 +1,7 @@
 /** One start of a Redis server, without I/O. It orders the commands of its clients as Redis does. */
 import { createExecutor } from "./commands.ts";
 import { groupReads } from "./corrections.ts";
+import type { RedisSettings } from "./database.ts";
 import type { Library } from "./library.ts";
 import type { Command, Entry, Executor, Keyspace, Result, Session, State } from "./library-types.ts";
 
@@ -38,6 +39,8 @@ interface Wait {
 const databaseCount = 16;
 
 export class RedisServer {
+  /** Counts the changes of keys. */
+  changes = 0;
   readonly #library: Library;
   readonly #state: State;
   readonly #executor: Executor;
@@ -47,7 +50,7 @@ export class RedisServer {
   #refused: string | undefined;
   #completed: { readonly client: Client; readonly result: Result } | undefined;
 
-  constructor(library: Library, password: string | undefined, saved: SavedData | undefined) {
+  constructor(library: Library, { password, persistence }: RedisSettings, saved: SavedData | undefined) {
     const state = new library.core.RedisServerState({
       databaseCount,
       requirepass: password,
@@ -55,13 +58,15 @@ export class RedisServer {
     });
     state.getLuaRuntime = () => library.lua;
     for (const [index, keyspace] of state.databases.entries()) {
-      avoidCopies(keyspace);
+      avoidCopies(keyspace, () => {
+        this.changes += 1;
+      });
       for (const entry of saved?.databases[index] ?? []) keyspace.set(entry.key, entry.value, entry);
     }
     for (const functions of saved?.functions ?? []) state.functionRegistry.load(functions);
     this.#library = library;
     this.#state = state;
-    this.#executor = createExecutor(library, (name) => {
+    this.#executor = createExecutor(library, persistence, (name) => {
       this.#refused ??= name;
     });
   }
@@ -194,10 +199,13 @@ function isGroupMissing({ keyspace }: Keyspace, args: readonly Buffer[]): boolea
   return groupReads(args).some(({ key }) => !keyspace.get(key)?.groups?.has(group));
 }
 
-function avoidCopies({ mutations, keyspace }: Keyspace): void {
+function avoidCopies({ mutations, keyspace }: Keyspace, onChange: () => void): void {
   // Each write would copy the whole value for each listener, although they read only its type.
   const emit = mutations.emit.bind(mutations);
-  mutations.emit = (event) => emit(event.value ? { ...event, value: withoutContent(event.value) } : event);
+  mutations.emit = (event) => {
+    onChange();
+    emit(event.value ? { ...event, value: withoutContent(event.value) } : event);
+  };
   // Each read would copy it too, even for one element.
   keyspace.get = (key) => keyspace.getLiveEntry(key)?.value ?? null;
 }
