@@ -769,6 +769,7 @@ interface Failure {
   readonly at: Micros;
   readonly feature?: string;
   readonly key?: string;
+  readonly keys?: readonly string[];
 }
 
 type FailureKind = Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle";
@@ -2300,6 +2301,7 @@ interface Statement {
   readonly text: string;
   readonly parameters: readonly string[];
   blockers?: readonly string[];
+  truncatedKeys?: readonly string[];
   end?: {
     readonly at: Micros;
     readonly result: string;
@@ -2522,6 +2524,12 @@ type TimelineEvent = HttpExchange | Statement
   readonly host: string;
   readonly text: string;
   readonly isRoutine?: boolean;
+  readonly expired?: string;
+  readonly fault?: "duplicateRequest" | "releaseTogether" | "stallRequest";
+  readonly stall?: {
+    readonly until: Micros;
+    readonly connection: string | undefined;
+  };
 };
 
 interface TimeoutsEvent extends At {

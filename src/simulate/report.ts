@@ -8,6 +8,7 @@ import { posixPath } from "../prod/base/platform.ts";
 import type { Config } from "./config.ts";
 import { excerpt } from "./excerpt.ts";
 import { faultGroups } from "./fault-groups.ts";
+import { namedKeys } from "./keys.ts";
 import { page } from "./page.ts";
 import { projectFileHint } from "./project-files.ts";
 import { holdsOtherRegression, regressionFields } from "./saved-failures.ts";
@@ -114,7 +115,7 @@ export function report(
   ];
   const paragraphs = [
     [`${subject} failed: ${sentence.replace(/^(The|Two|Every|An?)\b/, (word) => word.toLowerCase())}`],
-    [...excerpt(shown, problem.key), `${timeHead(problem.at)}! the run fails`],
+    [...excerpt(shown, problem.keys ?? thrownKeys(problem)), `${timeHead(problem.at)}! the run fails`],
     detail,
     ...hints.map((hint) => (hint === undefined ? [] : wrapped("", hint, 100))),
     missing.length === 0
@@ -143,6 +144,12 @@ export function report(
     page: written && path.resolve(written),
     replay: replay && path.resolve(replay),
   };
+}
+
+/** The ids in the message of what the client or `check` threw, as `assert` does. */
+function thrownKeys({ kind, detail }: FailedTrial["problem"]): string[] {
+  if (kind !== "client" && kind !== "check") return [];
+  return namedKeys(detail.split(/\n\s+at /, 1).join(""));
 }
 
 /** The project's path could fill the line before a file's name. */

@@ -2,10 +2,12 @@
 import type { NodeId } from "../core/base/brand.ts";
 import type { Micros } from "../core/base/units.ts";
 import type { FaultEvent } from "../core/io/trace.ts";
+import { seconds } from "../explain/page/text.ts";
 import { isReported } from "../explain/story/fault-text.ts";
 import { count, took } from "../explain/story/lines.ts";
 import { sentencesOf } from "../explain/story/sentences.ts";
 import { isSmall } from "../explain/story/small-faults.ts";
+import { abridgedSql } from "./databases/sql-text.ts";
 import { splitSegment } from "./fault-groups.ts";
 import type { HttpExchange, Statement, TimelineEvent } from "./guest/protocol.ts";
 import { printable, truncated } from "./text.ts";
@@ -20,32 +22,79 @@ export interface Step {
   /** Equal for steps that repeat each other. Undefined for a step that matters on its own. */
   readonly pattern: string | undefined;
   readonly event: TimelineEvent;
+  /** The parts of `text`, for a request or a statement. */
+  readonly call?: { readonly sent: string; readonly result: string };
+  /** Set for the end of a stall: the statement whose reply was delayed, if any, and the start of the stall. */
+  readonly delayed?: readonly Step[];
 }
 
+type CallText = NonNullable<Step["call"]> & { readonly pattern: string };
 type Fault = Extract<TimelineEvent, { kind: "fault" }>;
 const bodyCharsMax = 40;
-const statementCharsMax = 70;
+const valuesCharsMax = 90;
+/** A longer statement has its lists abridged. */
+const clauseCharsMax = 100;
 /** A response is reported with its delay from this length on. */
 const notableDelay: Micros = 100_000;
 
 export function stepsOf(timeline: readonly TimelineEvent[]): Step[] {
   const faults = faultSteps(timeline.filter((event) => event.kind === "fault"));
-  return timeline.flatMap((event): Step[] => {
-    if (event.kind === "fault") return faults.get(event) ?? [];
-    const { at, kind, host } = event;
-    if (event.kind === "http") return [{ at, kind, event, hosts: [host, event.to], ...requestText(event) }];
-    if (event.kind === "statement")
-      return [{ at, kind, event, hosts: [host, event.to], ...statementText(event) }];
-    if (event.kind === "tcp") {
-      const text = oneLine(`${host} > ${event.to}: ${event.text}`);
-      return [
-        { at, kind, event, hosts: [host, event.to], text, pattern: `${host} ${event.to} ${patternOf(text)}` },
-      ];
-    }
-    const text = oneLine(event.kind === "log" ? `${host} | ${event.text}` : `${host} ${event.text}`);
-    const pattern = event.kind === "log" ? `${host} ${patternOf(text)}` : event.isRoutine ? text : undefined;
-    return [{ at, kind, event, hosts: [host], text, pattern }];
-  });
+  const steps = timeline.flatMap((event) =>
+    event.kind === "fault" ? (faults.get(event) ?? []) : stepOf(event),
+  );
+  return [...steps, ...steps.flatMap((_, i) => endOfStall(steps, i))].sort((a, b) => a.at - b.at);
+}
+
+function stepOf(event: Exclude<TimelineEvent, Fault>): Step {
+  const { at, kind, host } = event;
+  if (event.kind === "http" || event.kind === "statement") {
+    const { sent, result, pattern } = event.kind === "http" ? requestText(event) : statementText(event);
+    const text = oneLine(
+      `${event.kind === "http" ? host : event.connection} > ${event.to}: ${sent} -> ${result}`,
+    );
+    const call = { sent: oneLine(sent), result: oneLine(result) };
+    return { at, kind, event, hosts: [host, event.to], text, call, pattern };
+  }
+  if (event.kind === "tcp") {
+    const text = oneLine(`${host} > ${event.to}: ${event.text}`);
+    return {
+      at,
+      kind,
+      event,
+      hosts: [host, event.to],
+      text,
+      pattern: `${host} ${event.to} ${patternOf(text)}`,
+    };
+  }
+  const text = oneLine(event.kind === "log" ? `${host} | ${event.text}` : `${host} ${event.text}`);
+  const step = { at, kind, event, hosts: [host], text };
+  if (event.kind === "log" || event.expired !== undefined)
+    return { ...step, pattern: `${host} ${patternOf(text)}` };
+  if (event.fault === undefined) return { ...step, pattern: event.isRoutine ? text : undefined };
+  return { ...step, kind: "fault", pattern: event.stall === undefined ? event.fault : undefined };
+}
+
+/** If `steps[i]` stalls a request, the step at which it continues with a result that may be out of date. */
+function endOfStall(steps: readonly Step[], i: number): Step[] {
+  const start = steps[i];
+  if (start?.event.kind !== "note" || start.event.stall === undefined) return [];
+  const { host, stall } = start.event;
+  const isOver = steps.some(
+    ({ at, event }) =>
+      event.kind === "fault" &&
+      event.fault === "crash" &&
+      event.host === host &&
+      start.at <= at &&
+      at < stall.until,
+  );
+  if (isOver || stall.until > (steps.at(-1)?.at ?? 0)) return [];
+  const call = steps.findLast(
+    ({ at, event }) => at <= start.at && event.kind === "statement" && event.connection === stall.connection,
+  );
+  const reply =
+    call && `, with the reply of ${seconds(call.at)} s: ${call.call?.sent} -> ${call.call?.result}`;
+  const text = `${stall.connection ?? host} continues the stalled request${reply ?? ` of ${seconds(start.at)} s`}`;
+  return [{ ...start, at: stall.until, text, delayed: call === undefined ? [start] : [call, start] }];
 }
 
 export function traceEventOf({ host, fault, detail }: Fault): FaultEvent {
@@ -83,16 +132,7 @@ function faultSteps(faults: readonly Fault[]): Map<Fault, Step[]> {
   return steps;
 }
 
-function requestText({
-  at,
-  host,
-  to,
-  method,
-  path,
-  body,
-  response,
-  end,
-}: HttpExchange): Pick<Step, "text" | "pattern"> {
+function requestText({ at, host, to, method, path, body, response, end }: HttpExchange): CallText {
   const shown = (text: string): string => (text === "" ? "" : ` ${truncated(oneLine(text), bodyCharsMax)}`);
   const answer = response === undefined ? "" : `${response.status}${shown(response.body)}`;
   const error = end === undefined ? "no response" : end.error;
@@ -100,22 +140,34 @@ function requestText({
     error === undefined ? answer : response === undefined ? error : `${error} (${to} sent ${answer})`;
   const delay = end !== undefined && end.at - at >= notableDelay ? `, after ${took(end.at - at)}` : "";
   return {
-    text: oneLine(`${host} > ${to}: ${method} ${truncated(path, 80)}${shown(body)} -> ${result}${delay}`),
+    sent: `${method} ${truncated(path, 80)}${shown(body)}`,
+    result: `${result}${delay}`,
     pattern: [host, to, method, patternOf(path), response?.status, error].join(" "),
   };
 }
 
-function statementText(statement: Statement): Pick<Step, "text" | "pattern"> {
-  const { at, to, connection, text, parameters, blockers, end } = statement;
-  const sent = truncated(text.replace(/\s+/g, " "), statementCharsMax);
-  const values = parameters.length === 0 ? "" : ` [${truncated(parameters.join(", "), bodyCharsMax)}]`;
+function statementText({ at, to, text, parameters, blockers, end }: Statement): CallText {
+  const list = parameters.map((value) => truncated(value, bodyCharsMax)).join(", ");
+  const values = parameters.length === 0 ? "" : ` [${truncated(list, valuesCharsMax)}]`;
   const span = end === undefined || end.at === at ? "" : ` ${took(end.at - at)}`;
   const wait = blockers === undefined ? "" : `waits${span} for ${blockers.join(", ")} -> `;
   const delay = wait === "" && end !== undefined && end.at - at >= notableDelay ? `, after${span}` : "";
   return {
-    text: oneLine(`${connection} > ${to}: ${sent}${values} -> ${wait}${end?.result ?? "no result"}${delay}`),
-    pattern: [to, patternOf(sent), wait === "", end?.isError && patternOf(end.result)].join(" "),
+    sent: `${shortStatement(text)}${values}`,
+    result: `${wait}${truncated(end?.result ?? "no result", valuesCharsMax)}${delay}`,
+    pattern: [to, patternOf(text), wait === "", end?.isError && patternOf(end.result)].join(" "),
   };
+}
+
+/** Its start, which names the table, and its condition are truncated separately. */
+function shortStatement(text: string): string {
+  const line = text.replace(/\s+/g, " ");
+  if (line.length <= clauseCharsMax) return line;
+  const abridged = abridgedSql(line);
+  const condition = abridged.search(/ (where|on conflict) /i);
+  if (condition < 0 || abridged.length <= 2 * clauseCharsMax) return truncated(abridged, 2 * clauseCharsMax);
+  const start = truncated(abridged.slice(0, condition), clauseCharsMax);
+  return truncated(start + abridged.slice(condition), 2 * clauseCharsMax);
 }
 
 /** Ignores words with digits: counters, times and most ids. */

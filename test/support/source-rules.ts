@@ -161,6 +161,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ...layered("src/prod/", prodLayers, ["src/core/", "package:"]),
   "src/simulate/guest/": [
     "src/simulate/guest/",
+    // The timeline applies these rules of the report before it truncates a text.
+    "src/simulate/keys.ts",
+    "src/simulate/databases/sql-text.ts",
     "src/prod/base/platform",
     "src/sim/",
     "src/core/",

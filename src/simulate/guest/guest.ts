@@ -15,8 +15,8 @@ export interface Host {
   readonly disk: DiskWorld;
   readonly world: World;
   readonly timeline: Timeline;
-  /** For how long a reply that has just arrived from that host is withheld from the process. */
-  stallOfReply(from: string): Micros;
+  /** For how long a reply that has just arrived from that host, at this local port, is withheld from the process. */
+  stallOfReply(from: string, port: number): Micros;
   /** Real directories that are visible at the same path. */
   readonly mounts: readonly string[];
   /** All machines of the run, by name. */

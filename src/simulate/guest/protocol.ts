@@ -159,6 +159,8 @@ export interface Failure {
   readonly feature?: string;
   /** The key of the operations that violate a check of a history. */
   readonly key?: string;
+  /** What the report follows: that key, or the ids that an assertion names. */
+  readonly keys?: readonly string[];
 }
 
 /** An HTTP/1 request as it appeared on the wire. Bodies are truncated. */
@@ -189,6 +191,8 @@ export interface Statement {
   readonly parameters: readonly string[];
   /** The connections whose locks it waited for. */
   blockers?: readonly string[];
+  /** In a run that failed, the ids that the failure names and that were truncated from this statement. */
+  truncatedKeys?: readonly string[];
   /** Set once the database has a result, which may still be lost on the network. */
   end?: { readonly at: Micros; readonly result: string; readonly isError: boolean };
 }
@@ -227,8 +231,14 @@ export type TimelineEvent =
       readonly at: Micros;
       readonly host: string;
       readonly text: string;
-      /** Set for a failed connection, of which there may be many. */
+      /** Set for a failed connection or an expired key, of which there may be many. */
       readonly isRoutine?: boolean;
+      /** The Redis key that has expired. */
+      readonly expired?: string;
+      /** Set for an injected fault of a request. */
+      readonly fault?: "duplicateRequest" | "releaseTogether" | "stallRequest";
+      /** When a stalled request continues, and its connection if that leads to a database. */
+      readonly stall?: { readonly until: Micros; readonly connection: string | undefined };
     };
 
 /** How much a run has tested. */

@@ -1,5 +1,8 @@
 /** Records the statements of all kinds of database in the timeline. It has no effect on the run. */
+import type { Socket } from "node:net";
 import { inspect } from "node:util";
+import { isUint8Array } from "node:util/types";
+import { abridgedSql } from "../../databases/sql-text.ts";
 import type { Host } from "../guest.ts";
 import type { Statement } from "../protocol.ts";
 import type { Timeline } from "../run/timeline.ts";
@@ -32,27 +35,42 @@ export class StatementLog {
   }
 
   /** For a connection that a database host has accepted. */
-  static accepted({ peers, timeline, name }: Host, remoteAddress = ""): StatementLog {
+  static accepted(
+    { peers, timeline, name }: Host,
+    { remoteAddress = "", remotePort = 0 }: Socket,
+  ): StatementLog {
     const [caller = name] =
       [...peers].find(([, { ip }]) => ip === remoteAddress.replace("::ffff:", "")) ?? [];
-    return new StatementLog(timeline, caller, name);
+    return new StatementLog(
+      timeline,
+      caller,
+      name,
+      timeline.nameConnection(caller, { port: remotePort, to: name }),
+    );
   }
 
-  begin(text: string, parameters: readonly unknown[] = []): Statement {
+  /** @param sources the values that `text` and `parameters` stand for, if those are already truncated. */
+  begin(
+    text: string,
+    parameters: readonly unknown[] = [],
+    sources: readonly unknown[] = parameters,
+  ): Statement {
     const { timeline, host, to, connection } = this;
     const shown = parameters
       .slice(0, parametersMax)
       .map((value) => shortened(formatValue(value), valueCharsMax));
+    const isLong = text.length > textCharsMax;
     const statement: Statement = {
       kind: "statement",
       at: timeline.now(),
       host,
       to,
       connection,
-      text: shortened(text.trim(), textCharsMax),
+      text: shortened(isLong ? abridgedSql(text) : text.trim(), textCharsMax),
       parameters: parameters.length > parametersMax ? [...shown, "…"] : shown,
     };
-    timeline.statement(statement);
+    const values = sources.flat().filter((value) => typeof value === "string" || isUint8Array(value));
+    timeline.statement(statement, isLong ? [text, ...values] : values);
     return statement;
   }
 

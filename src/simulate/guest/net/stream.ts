@@ -165,7 +165,7 @@ export class TcpStream implements PipeEvents {
     this.heard();
     if (this.isDialled) this.log.received();
     if (this.awaitsReply && !this.isStalled)
-      this.stall(this.guest.host.stallOfReply(this.connection.link.to.id));
+      this.stall(this.guest.host.stallOfReply(this.connection.link.to.id, this.local.port));
     this.awaitsReply = false;
     this.inboxBytes += bytes.length;
     if (this.inboxBytes > bufferBytes) this.pipe.pause();

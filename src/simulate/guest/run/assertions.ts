@@ -1,5 +1,6 @@
 /** The simulator's side of `quorumlog/assertions`. */
 import { inspect, types } from "node:util";
+import { namedKeys } from "../../keys.ts";
 import type { Guest } from "../guest.ts";
 import type { Assertions } from "../protocol.ts";
 import type { RunState } from "./run-state.ts";
@@ -12,8 +13,9 @@ const namesMax = 1_000;
 export function createAssertions(run: RunState, guest: Guest): Assertions {
   const host = guest.host.name;
   // It does not throw, because the service might catch that.
-  const fail = (message: string, ...lines: string[]): void => {
-    if (guest.alive) run.fail("assertion", host, message, [...lines, ...callerFrames(guest)].join("\n"));
+  const fail = (message: string, lines: readonly string[] = [], keys?: readonly string[]): void => {
+    if (guest.alive)
+      run.fail("assertion", host, message, [...lines, ...callerFrames(guest)].join("\n"), keys);
   };
   const isValid = (method: string, condition: unknown, name: unknown): boolean => {
     // A function or a promise would always count as true.
@@ -29,7 +31,8 @@ export function createAssertions(run: RunState, guest: Guest): Assertions {
       if (!isValid("always", condition, name) || condition) return;
       fail(
         `"${name}" does not hold on ${host}`,
-        ...(details === undefined ? [] : [inspect(details, { depth: 4 })]),
+        details === undefined ? [] : [inspect(details, { depth: 4 })],
+        namedKeys(name, details),
       );
     },
     sometimes: (condition, name) => {

@@ -79,11 +79,13 @@ export class RequestFaults {
         world.network.clog(client.process, target.process, until);
     }
     world.count("releaseTogether");
-    timeline.note(clientName, `has its requests held until ${seconds(until)}, and then released together`);
+    timeline.note(clientName, `has its requests held until ${seconds(until)}, and then released together`, {
+      fault: "releaseTogether",
+    });
   }
 
   /** For how long `host` does not see the reply that has just arrived from `from`. Usually 0. */
-  stallOfReply(host: string, from: string): Micros {
+  stallOfReply(host: string, from: string, port: number): Micros {
     const { run, dueStall } = this;
     if (dueStall === undefined || !run.plan.requestFaults?.stallRequest?.hosts.includes(host)) return 0;
     if (dueStall.skips-- > 0) return 0;
@@ -91,10 +93,12 @@ export class RequestFaults {
     const time = Math.min(dueStall.time, run.faultsEndAt - settleTime - run.now);
     if (time <= 0) return 0;
     run.world.count("stallRequest");
-    run.timeline.note(
-      host,
-      `stalls a request until ${seconds(run.now + time)}: a reply from ${from} is delayed`,
-    );
+    const stall = { until: run.now + time, connection: run.timeline.connectionAt(host, port, from) };
+    const replies = `replies from ${from}${stall.connection === undefined ? "" : ` to ${stall.connection}`}`;
+    run.timeline.note(host, `stalls a request until ${seconds(stall.until)}: ${replies} are delayed`, {
+      fault: "stallRequest",
+      stall,
+    });
     return time;
   }
 
@@ -111,7 +115,7 @@ export class RequestFaults {
     };
     if (!this.duplicates.site.occurs(this.duplicates.count++, run.isInMix(kind) ? probability : 0))
       return false;
-    timeline.note(clientName, `sends ${type} ${JSON.stringify(key)} twice at once`);
+    timeline.note(clientName, `sends ${type} ${JSON.stringify(key)} twice at once`, { fault: kind });
     return true;
   }
 }

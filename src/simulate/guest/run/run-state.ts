@@ -112,8 +112,8 @@ export class RunState {
   }
 
   /** Only the first failure counts. */
-  fail(kind: Failure["kind"], host: string, message: string, detail: string): void {
-    this.failure ??= { kind, host, message, detail, at: this.now };
+  fail(kind: Failure["kind"], host: string, message: string, detail: string, keys?: readonly string[]): void {
+    this.failure ??= { kind, host, message, detail, at: this.now, ...(keys && { keys }) };
   }
 
   hostOf(name: string, planned: ProgramPlan, disk: DiskWorld): Host {
@@ -131,7 +131,7 @@ export class RunState {
       timeline,
       mounts,
       peers,
-      stallOfReply: (from) => this.requestFaults.stallOfReply(name, from),
+      stallOfReply: (from, port) => this.requestFaults.stallOfReply(name, from, port),
     };
     prepareDisk(host);
     return host;

@@ -86,7 +86,7 @@ async function simulate(request: RunRequest, state: RunState): Promise<RunOutcom
     faults: result.faults,
     settings: result.settings,
     decisions: result.decisions ?? [],
-    timeline: timeline.all(),
+    timeline: timeline.all(state.failure?.keys),
     timelineDropped: timeline.dropped,
   };
 }

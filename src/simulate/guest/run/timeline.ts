@@ -1,6 +1,9 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { HttpExchange, RunOutcome, Statement, TimelineEvent } from "../protocol.ts";
 import { Activity } from "./activity.ts";
+import { UntruncatedValues, type Value } from "./untruncated-values.ts";
+
+type Note = Extract<TimelineEvent, { kind: "note" }>;
 
 /** Older logs and requests are dropped when there are twice this many events. */
 const eventsKept = 10_000;
@@ -43,13 +46,17 @@ export class Timeline {
   private readonly statements: TimelineEvent[] = [];
   /** How many connections to databases each host has opened. */
   private readonly connections = new Map<string, number>();
+  /** The name of the latest connection from a host's port to a database host. */
+  private readonly connectionNames = new Map<string, string>();
+  private readonly untruncated = new UntruncatedValues();
 
   constructor(now: () => Micros) {
     this.now = now;
   }
 
-  /** In the order of time. */
-  all(): TimelineEvent[] {
+  /** In the order of time. @param keys those of the failure. */
+  all(keys: readonly string[] = []): TimelineEvent[] {
+    this.untruncated.mark(keys);
     return [...this.events, ...this.writes, ...this.statements].sort((a, b) => a.at - b.at);
   }
 
@@ -66,8 +73,8 @@ export class Timeline {
   }
 
   /** @param text a predicate whose subject is the host. */
-  note(host: string, text: string): void {
-    this.add({ kind: "note", at: this.now(), host, text });
+  note(host: string, text: string, facts?: Omit<Note, "kind" | "at" | "host" | "text">): void {
+    this.add({ kind: "note", at: this.now(), host, text, ...facts });
   }
 
   /** Only the first warning about a subject is kept. */
@@ -91,15 +98,22 @@ export class Timeline {
     this.addApart(this.writes, { kind: "tcp", at: this.now(), host, to, text });
   }
 
-  /** The caller completes the statement in place. */
-  statement(statement: Statement): void {
+  /** The caller completes the statement in place. @param values those that it may not show in full. */
+  statement(statement: Statement, values: readonly Value[]): void {
+    this.untruncated.add(statement, values);
     this.addApart(this.statements, statement);
   }
 
-  nameConnection(host: string): string {
+  nameConnection(host: string, link?: { readonly port: number; readonly to: string }): string {
     const number = (this.connections.get(host) ?? 0) + 1;
     this.connections.set(host, number);
-    return `${host}#${number}`;
+    const name = `${host}#${number}`;
+    if (link !== undefined) this.connectionNames.set(`${host} ${link.port} ${link.to}`, name);
+    return name;
+  }
+
+  connectionAt(host: string, port: number, to: string): string | undefined {
+    return this.connectionNames.get(`${host} ${port} ${to}`);
   }
 
   listened(host: string, port: number): void {
@@ -122,7 +136,7 @@ export class Timeline {
   }
 
   notConnected(host: string, text: string): void {
-    this.add({ kind: "note", at: this.now(), host, text, isRoutine: true });
+    this.note(host, text, { isRoutine: true });
   }
 
   /** A host received an answer on a connection that it opened. @param status undefined unless it is HTTP/1. */

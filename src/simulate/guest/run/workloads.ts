@@ -46,7 +46,7 @@ export function createWorkloads(run: RunState, client: Guest): Workloads {
         if (verdict?.type === "violation") {
           const { message, lines, key } = verdict;
           const detail = [...lines, ...frames].join("\n");
-          run.failure ??= { kind: "history", host, message, detail, at: run.now, key };
+          run.failure ??= { kind: "history", host, message, detail, at: run.now, key, keys: [key] };
         } else run.inconclusive ??= verdict?.message;
       };
     },

@@ -59,7 +59,7 @@ export class Listener {
   private accept(tcp: Socket, socket: Socket, startup: Startup, rest: Buffer): void {
     const { guest, link } = this;
     if (this.isStopping) return void socket.destroy();
-    const log = StatementLog.accepted(guest.host, tcp.remoteAddress);
+    const log = StatementLog.accepted(guest.host, tcp);
     if (
       this.sessions.size >= connectionsMax(this.plan) ||
       this.occurs("postgres.tooManyConnections", log.host)

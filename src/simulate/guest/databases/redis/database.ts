@@ -10,7 +10,7 @@ import { findPackage } from "../packages.ts";
 import { type Library, loadLibrary } from "./library.ts";
 import { Listener } from "./listener.ts";
 import { isSnapshotDue } from "./persistence.ts";
-import { errorText, plainReply } from "./replies.ts";
+import { errorText, plainReply, wordText } from "./replies.ts";
 import { RedisServer, type SavedData } from "./server.ts";
 
 export interface RedisSettings {
@@ -61,7 +61,7 @@ class RedisDatabase implements Database {
     this.#run = run;
     this.#library = library;
     this.#settings = settings;
-    this.#server = new RedisServer(library, settings, undefined);
+    this.#server = this.#createServer(undefined);
   }
 
   start(guest: Guest): void {
@@ -149,7 +149,17 @@ class RedisDatabase implements Database {
 
   #reload(data: SavedData | undefined): void {
     this.#synced = undefined;
-    this.#server = new RedisServer(this.#library, this.#settings, data);
+    this.#server = this.#createServer(data);
     if (this.#settings.persistence === "snapshots") this.#takeSnapshot();
+  }
+
+  #createServer(data: SavedData | undefined): RedisServer {
+    return new RedisServer(this.#library, this.#settings, data, (key) => {
+      const expired = wordText(key);
+      this.#run.timeline.note(this.guest?.host.name ?? "", `expires the key ${expired}`, {
+        isRoutine: true,
+        expired,
+      });
+    });
   }
 }

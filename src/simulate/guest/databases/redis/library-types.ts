@@ -36,11 +36,17 @@ export interface Entry {
   readonly expiresAt?: number;
 }
 
+export interface Mutation {
+  readonly type: string;
+  readonly key?: Buffer;
+  readonly value?: Entry["value"];
+}
+
 /** One of the numbered databases. */
 export interface Keyspace {
   /** Names the events of keyspace notifications. */
   activeNotifyCommand: string | null;
-  readonly mutations: { emit(event: { readonly value?: Entry["value"] }): void };
+  readonly mutations: { emit(event: Mutation): void };
   readonly keyspace: {
     readonly entries: ReadonlyMap<string, Entry>;
     get(key: Buffer): Entry["value"] | null;

@@ -49,7 +49,7 @@ export class Listener {
   }
 
   #accept(socket: Net.Socket): void {
-    const log = StatementLog.accepted(this.#guest.host, socket.remoteAddress);
+    const log = StatementLog.accepted(this.#guest.host, socket);
     socket.on("error", () => socket.destroy());
     socket.once("data", (first) => {
       socket.pause().unshift(first);
@@ -82,7 +82,7 @@ export class Listener {
       this.#beforeCommands();
       for (const frame of frames) {
         const text = commandText(frame);
-        const entry = greeting.test(text) ? undefined : log.begin(text);
+        const entry = greeting.test(text) ? undefined : log.begin(text, [], frame.args);
         const done = (result: Result, refused: string | undefined): void => {
           if (refused !== undefined)
             this.#output.push(() => this.#guest.refuse(`the Redis command ${refused}`));

@@ -26,9 +26,11 @@ export function plainReply(reply: Reply): unknown {
 
 /** As one would type it, with long arguments truncated. */
 export function commandText({ command, args }: Command): string {
-  const words = args.slice(0, wordsMax).map((bytes) => {
-    const word = bytes.toString("utf8", 0, wordCharsMax) + (bytes.length > wordCharsMax ? "…" : "");
-    return /^[^\s\p{C}]+$/u.test(word) ? word : JSON.stringify(word);
-  });
+  const words = args.slice(0, wordsMax).map(wordText);
   return [`${command}`.toUpperCase(), ...words, ...(args.length > wordsMax ? ["…"] : [])].join(" ");
+}
+
+export function wordText(bytes: Buffer): string {
+  const word = bytes.toString("utf8", 0, wordCharsMax) + (bytes.length > wordCharsMax ? "…" : "");
+  return /^[^\s\p{C}]+$/u.test(word) ? word : JSON.stringify(word);
 }

@@ -3,7 +3,16 @@ import { createExecutor } from "./commands.ts";
 import { groupReads } from "./corrections.ts";
 import type { RedisSettings } from "./database.ts";
 import type { Library } from "./library.ts";
-import type { Command, Entry, Executor, Keyspace, Result, Session, State } from "./library-types.ts";
+import type {
+  Command,
+  Entry,
+  Executor,
+  Keyspace,
+  Mutation,
+  Result,
+  Session,
+  State,
+} from "./library-types.ts";
 
 export interface SavedData {
   readonly databases: readonly (readonly Entry[])[];
@@ -50,7 +59,12 @@ export class RedisServer {
   #refused: string | undefined;
   #completed: { readonly client: Client; readonly result: Result } | undefined;
 
-  constructor(library: Library, { password, persistence }: RedisSettings, saved: SavedData | undefined) {
+  constructor(
+    library: Library,
+    { password, persistence }: RedisSettings,
+    saved: SavedData | undefined,
+    expired: (key: Buffer) => void,
+  ) {
     const state = new library.core.RedisServerState({
       databaseCount,
       requirepass: password,
@@ -58,8 +72,10 @@ export class RedisServer {
     });
     state.getLuaRuntime = () => library.lua;
     for (const [index, keyspace] of state.databases.entries()) {
-      avoidCopies(keyspace, () => {
+      avoidCopies(keyspace, ({ type, key }) => {
         this.changes += 1;
+        // The library evicts a key for no other reason.
+        if (type === "evict" && key !== undefined) expired(key);
       });
       for (const entry of saved?.databases[index] ?? []) keyspace.set(entry.key, entry.value, entry);
     }
@@ -199,11 +215,11 @@ function isGroupMissing({ keyspace }: Keyspace, args: readonly Buffer[]): boolea
   return groupReads(args).some(({ key }) => !keyspace.get(key)?.groups?.has(group));
 }
 
-function avoidCopies({ mutations, keyspace }: Keyspace, onChange: () => void): void {
+function avoidCopies({ mutations, keyspace }: Keyspace, onChange: (event: Mutation) => void): void {
   // Each write would copy the whole value for each listener, although they read only its type.
   const emit = mutations.emit.bind(mutations);
   mutations.emit = (event) => {
-    onChange();
+    onChange(event);
     emit(event.value ? { ...event, value: withoutContent(event.value) } : event);
   };
   // Each read would copy it too, even for one element.

@@ -5,6 +5,8 @@ import type { Request } from "./requests.ts";
 const rowsMax = 3;
 const tagsMax = 5;
 const valueBytesMax = 200;
+/** A report searches a parameter for the ids that a failure names. */
+const parameterBytesMax = 1_048_576;
 
 /** Derives the statement log of one session from its messages. */
 export class Recorder {
@@ -69,14 +71,14 @@ export class Recorder {
   private log(): void {
     if (this.isLogged) return;
     this.isLogged = true;
-    const parameters = this.request?.parameters?.map(preview) ?? [];
+    const parameters = this.request?.parameters?.map((value) => preview(value, parameterBytesMax)) ?? [];
     this.emit({ type: "statement", text: this.request === undefined ? "(connect)" : this.sql, parameters });
   }
 }
 
-function preview(value: Buffer | null): string | number | null {
+function preview(value: Buffer | null, textBytesMax = valueBytesMax): string | number | null {
   if (value === null) return null;
   const head = value.subarray(0, valueBytesMax);
-  const text = head.includes(0) ? `\\x${head.toString("hex")}` : head.toString();
+  const text = head.includes(0) ? `\\x${head.toString("hex")}` : value.toString("utf8", 0, textBytesMax);
   return `${Number(text)}` === text ? Number(text) : text;
 }
