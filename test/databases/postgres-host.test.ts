@@ -157,6 +157,65 @@ describe("a PostgreSQL host @slow", function () {
     expect(await result({ "postgres.tooManyConnections": 1 })).to.equal("53300");
   });
 
+  it("queries the database that is named, and says when a program uses another", async () => {
+    const { runs, warnings } = await run({
+      data,
+      async client(sim) {
+        const { connect } = await import(sim.data);
+        await (await connect())("create database app");
+        await (await connect({ database: "app" }))("create table notes as select 7 as n");
+        await sim.query("db", "select from t");
+        return [await sim.query("db:app", "table notes"), await sim.query("db", "table notes").catch(String)];
+      },
+      check: async (_, { query }) => (await query("db:app", "table notes")).length === 1,
+    });
+    const hint = /a program uses the database "app".*query\("db:app"\).*`database: "app"`/;
+    expect(runs[0].value[0]).to.deep.equal([{ n: 7 }]);
+    expect(runs[0].value[1]).to.match(hint);
+    expect(warnings.join()).to.match(hint);
+  });
+
+  it("warns once of each routine whose statements do not interleave, even if it is strict", async () => {
+    const routines = `create procedure outer_one(id int) language plpgsql as 'begin perform steps(); end';
+      create function steps() returns void language sql as 'select n from t; update t set n = 1';
+      create function one_step() returns void language sql as 'update t set n = 1';
+      create function reads() returns int stable language sql as 'select n from t; select n from t';`;
+    const { warnings } = await run({
+      hosts: { db: postgres({ schema: [schema, routines] }) },
+      data,
+      seeds: 2,
+      strict: true,
+      async client(sim) {
+        const { connect } = await import(sim.data);
+        const [session] = [await connect(), await connect()];
+        await session("select one_step(), reads(); do 'begin update t set n = 2; end'");
+        await sim.query("db", "do 'begin perform one_step(); perform one_step(); end'");
+        await sim.clients(1, ({ n }) => session(`call outer_one(${sim.seed + n})`));
+      },
+    });
+    expect(warnings).to.have.length(1);
+    expect(warnings[0]).to.match(/client sent "call outer_one\(1\)" to db.*statements of steps\(\)/);
+  });
+
+  it("accepts sessions as soon as the faults end, and reports no unsynced data", async () => {
+    const { runs } = await run({
+      data,
+      seeds: 3,
+      faults: { powerLoss: "300ms" },
+      async client(sim) {
+        const { connect } = await import(sim.data);
+        const write = async () => (await connect())("update t set n = 1");
+        for (; sim.faulty; await sim.sleep(5)) write().catch(() => {});
+        await sim.sleep(5);
+        await write();
+      },
+    });
+    const events = JSON.stringify(runs.map(({ timeline }) => timeline));
+    expect(events)
+      .to.include("57P03")
+      .and.not.match(/synced/);
+  });
+
   it("reports who waited for whose lock, even among many similar statements", async () => {
     const { message, page } = await failing({
       data,

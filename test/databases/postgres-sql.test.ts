@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { describeCommands } from "#simulate/guest/databases/postgres/sql/commands";
 import { rewrite } from "#simulate/guest/databases/postgres/sql/rewrite";
 
 describe("rewriting SQL for a simulated PostgreSQL", () => {
@@ -13,6 +14,7 @@ describe("rewriting SQL for a simulated PostgreSQL", () => {
       `insert into t values ('${"it''s ".repeat(300_000)}')`,
       "do $$ current_date",
       "do $$ begin revoke grant option for execute on function f from r; create trigger g after insert on t execute function f(); end $$",
+      "do $$ begin select case when a then commit else rollback end from t; commit := 1; end $$",
       "do '",
       "/*",
     ];
@@ -28,7 +30,7 @@ describe("rewriting SQL for a simulated PostgreSQL", () => {
   it("does not split the body of a function or a rule", () => {
     const sql = `create function f() returns int begin atomic select case when true then 1 end; select 2; end;
       create rule r as on insert to t do (select 1; select 2);; commit`;
-    expect(rewrite(sql).commands).to.deep.equal(["create", "create", "commit"]);
+    expect(describeCommands(sql).map(({ role }) => role)).to.deep.equal(["changes", "changes", "commits"]);
   });
 
   it("refuses statements that reach outside the simulation", () => {

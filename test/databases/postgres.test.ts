@@ -9,7 +9,9 @@ describe("PostgreSQL in a simulation @slow", function () {
 
   for (const name of Object.keys(behaviours)) {
     const checkDeterminism = isFull || /random|lists|first waiter/.test(name);
-    it(name, () => run({ client: program("behaviours.js"), data: name, checkDeterminism }));
+    it(name, () =>
+      run({ client: program("behaviours.js"), data: name, checkDeterminism, timeoutSeconds: 300 }),
+    );
   }
 
   it("shows each anomaly at exactly the isolation levels that allow it", async () => {

@@ -295,6 +295,66 @@ export const behaviours = {
     equal(await (await connect())(add(1)), 2);
   },
 
+  async "keeps a commit that was written but not synced in a kill, and perhaps in a power loss"(sim) {
+    const survives = async (how, ...statements) => {
+      const [session, queued] = [await connect(), await connect()];
+      await sim.query("db", "update t set n = 0");
+      await sim.stallDisk("db", 500);
+      for (const statement of statements) session(statement);
+      await sim.sleep(100);
+      queued(add(2));
+      await sim.sleep(100);
+      await sim.crash("db", how);
+      await sim.sleep(500);
+      await sim.restart("db");
+      return (await sim.query("db", "select sum(n) from t"))[0].sum;
+    };
+    const inProcedure =
+      "do 'begin for i in 1..2 loop update t set n = n + 1 where id = 1; commit; end loop; end'";
+    for (const statements of [
+      [add(1)],
+      ["begin", add(1), "commit"],
+      [`${add(1)}; commit; ${add(1)}`],
+      [inProcedure],
+    ])
+      equal(await survives("kill", ...statements), 1, `${statements}`);
+    const outcomes = new Set();
+    for (let i = 0; i < 20 && outcomes.size < 2; i++) outcomes.add(await survives("power", add(1)));
+    equal([...outcomes].sort(), [0, 1]);
+  },
+
+  async "completes a commit before it terminates the session"(sim, a) {
+    await sim.stallDisk("db", 500);
+    const result = a(add(1));
+    await sim.sleep(100);
+    await sim.query("db", "select pg_terminate_backend($1)", [a.client.processID]);
+    equal([await result, await a.lost], [1, "57P01"]);
+    equal(await sim.query("db", "select sum(n) from t"), [{ sum: 1 }]);
+  },
+
+  async "drops a silent client as the session's keep-alive settings say"(sim) {
+    const probes = "-c tcp_keepalives_idle=2 -c tcp_keepalives_interval=3";
+    const cases = [
+      [`${probes} -c tcp_keepalives_count=2`, "", 8],
+      [probes, "", 29],
+      [probes, "set tcp_user_timeout = '10s'", 11],
+      ["", "set tcp_keepalives_idle = '1min'; set tcp_keepalives_count = 1", 135],
+    ];
+    for (const [options, statement, seconds] of cases) {
+      const session = await connect({ options });
+      await session(`${statement}; select pg_advisory_lock(1)`);
+      const { heal } = sim.partition(["client"]);
+      equal((await timed(sim.query("db", "select pg_advisory_xact_lock(1)")))[1], seconds);
+      heal();
+    }
+    const session = await connect({ options: probes });
+    const { heal } = sim.partition(["client"]);
+    await sim.sleep(20_000);
+    heal();
+    await sim.sleep(20_000);
+    equal(await session("select 1"), 1);
+  },
+
   async "completes a waiting statement whose client has left"(sim, a, b) {
     await a(`begin; ${add(1)}`);
     b(add(1));

@@ -12,10 +12,14 @@ export type WaitListener = (blockers: readonly string[]) => void;
 export interface Database {
   /** Begins to listen. Called in a turn of each new process, with the exports of its main module. */
   start(guest: Guest, exports: Record<string, unknown>): void;
+  /** Set if the process listens before it serves. Called in the turn in which it begins to listen. */
+  whenReady?(ready: () => void): void;
   /** The process is gone. This may happen in the middle of its turn. It is not called when the run ends. */
   ended(how: CrashKind): void;
   /** Called between two turns, even while the host is down. After the run, no process is alive and no timer fires. */
   query(query: Query, done: (result: QueryResult) => void, onWait?: WaitListener): void;
+  /** Whether a query may name one of the host's databases, as in `db:orders`. */
+  readonly hasNames?: boolean;
   /** Set if later runs can start with the data of this one. Use it after the run. */
   readonly image?: DatabaseImage;
 }
@@ -62,8 +66,10 @@ export function queryDatabase(
   done: (result: QueryResult) => void,
   onWait?: WaitListener,
 ): void {
+  const target = String(query.host);
+  const server = databases.get(target.replace(/:.*/s, ""));
   const database: Pick<Database, "query"> | undefined =
-    databases.get(query.host) ?? findSqliteFile(String(query.host));
+    (server?.hasNames ? server : databases.get(target)) ?? findSqliteFile(target);
   const known = databases.size === 0 ? "" : ` The databases are ${[...databases.keys()].join(", ")}.`;
   if (database === undefined)
     done({
@@ -73,5 +79,5 @@ export function queryDatabase(
     });
   else if (typeof query.statement !== "string" || !Array.isArray(query.parameters))
     done({ error: { message: "query: pass a host, a statement as a string, and an array of parameters." } });
-  else database.query(query, done, onWait);
+  else database.query({ ...query, host: target }, done, onWait);
 }

@@ -63,7 +63,11 @@ export class Supervisor {
     const startedAt = run.now;
     const events = run.eventsOf(plan.name, {
       exited: (code, error) => (onStopped === undefined ? this.onExit(code, error, startedAt) : onStopped()),
-      listening: (port, isReachable) => this.onListening(port, isReachable),
+      listening: (port, isReachable) => {
+        const database = findDatabase(plan.name);
+        if (database?.whenReady === undefined) this.onListening(port, isReachable);
+        else database.whenReady(() => this.onListening(port, isReachable));
+      },
     });
     return {
       start: (done) => {

@@ -1,10 +1,11 @@
 /** A host that runs the machine's real PostgreSQL in lock step with the simulation. */
 
-import type { Micros } from "../../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../../core/base/units.ts";
+import type { CrashKind } from "../../../../sim/engine/machines.ts";
 import type { Site } from "../../../../sim/world/decisions.ts";
 import { epoch } from "../../../../sim/world/world.ts";
 import type { Guest } from "../../guest.ts";
-import type { DatabaseFault, HostPlan, Query, QueryResult } from "../../protocol.ts";
+import type { DatabaseFault, HostPlan, Query, QueryResult, Statement } from "../../protocol.ts";
 import type { RunState } from "../../run/run-state.ts";
 import { type Database, type DatabaseImage, DatabaseSetupError, type WaitListener } from "../database.ts";
 import { digestOf } from "./digest.ts";
@@ -20,6 +21,13 @@ import { callThread } from "./thread-call.ts";
 const resetUnlogged = `set transaction isolation level read committed, read write;
   select quorumlog_reset_unlogged() as tables, array(select datname from pg_database
     where datallowconn and not datistemplate and datname <> current_database()) as others`;
+
+/** How long a restarted server listens before it accepts sessions. */
+const restartTime: Micros = 10 * millisecond;
+const recoveryTime: Micros = 100 * millisecond;
+const statementCharsMax = 100;
+/** The errors for an unknown table, column, function or schema. */
+const missingObject = /^(42P01|42703|42883|3F000)$/;
 
 export function openDatabase(run: RunState, host: HostPlan): Database {
   const plan = host.database?.settings as PostgresPlan;
@@ -44,6 +52,7 @@ export function openDatabase(run: RunState, host: HostPlan): Database {
 
 class PostgresHost implements Database {
   readonly image: DatabaseImage;
+  readonly hasNames = true;
   private readonly run: RunState;
   private readonly host: HostPlan;
   private readonly plan: PostgresPlan;
@@ -51,6 +60,10 @@ class PostgresHost implements Database {
   private readonly faultSites = new Map<string, { readonly site: Site; count: number }>();
   private guest: Guest | undefined;
   private listener: Listener | undefined;
+  /** Of the next or the current process. The first is ready at once, as behind a health check. */
+  private startTime: Micros = 0;
+  /** The databases other than the default one to which programs have connected. */
+  private readonly otherDatabases = new Set<string>();
   /** The host's wall clock minus the world's time, as last seen. */
   private wallOffset: Micros = epoch;
   /** A new session costs ten times as much as a query, and clients often poll. */
@@ -80,32 +93,84 @@ class PostgresHost implements Database {
   }
 
   start(guest: Guest): void {
+    const { now, faultsEndAt } = this.run;
+    // When the faults end, every host is up.
+    if (now <= faultsEndAt) this.startTime = Math.min(this.startTime, faultsEndAt - now);
     this.guest = guest;
     this.link.send({ type: "start" });
-    this.listener = new Listener(guest, this.link, this.plan, (fault, caller) => this.occurs(fault, caller));
+    const listener = new Listener(guest, this.link, this.plan, {
+      occurs: (fault, caller) => this.occurs(fault, caller),
+      connects: (name) => name === (this.plan.database ?? "postgres") || this.otherDatabases.add(name),
+      uninterrupted: (code, statement) => this.warnOfUninterrupted(code, statement),
+    });
+    this.listener = listener;
+    listener.isStarting = true;
+    this.whenReady(() => {
+      listener.isStarting = false;
+    });
   }
 
-  ended(): void {
+  whenReady(ready: () => void): void {
+    if (this.startTime === 0) ready();
+    else this.guest?.later(this.startTime, ready);
+  }
+
+  ended(how: CrashKind): void {
     const isCrash = this.listener?.isStopping === false;
-    this.listener?.terminateSessions();
+    // First, because it concerns only the commits that were acknowledged.
+    if (isCrash) this.link.send({ type: "crash" });
+    this.listener?.ended(how);
+    if (this.listener !== undefined) this.startTime = isCrash ? recoveryTime : restartTime;
     this.listener = this.guest = undefined;
-    if (!isCrash) return;
-    this.link.send({ type: "crash" });
-    this.resetUnloggedTables();
+    if (isCrash) this.resetUnloggedTables();
   }
 
   query(query: Query, done: (result: QueryResult) => void, onWait?: WaitListener): void {
-    if (this.run.isOver) return done(this.queryAfterRun(query));
+    const name = query.host.slice(this.host.name.length + 1) || undefined;
+    const finish = (result: QueryResult): void => done(name === undefined ? this.explain(result) : result);
+    if (this.run.isOver) finish(this.queryAfterRun(query, name));
+    else this.queryInRun(query, name, finish, onWait);
+  }
+
+  /** A query that names no database may have read another one than the programs use. */
+  private explain(result: QueryResult): QueryResult {
+    const { name } = this.host;
+    const [other] = this.otherDatabases;
+    if (other === undefined || this.plan.database !== undefined) return result;
+    const hint = `query("${name}") reads the database "postgres", but a program uses the database "${other}". Name one, as in query("${name}:${other}"), or pass \`database: "${other}"\` to postgres().`;
+    if ("value" in result) this.run.timeline.warn(`${name} database`, hint);
+    else if (missingObject.test(result.error.code ?? ""))
+      return { error: { ...result.error, message: `${result.error.message}. ${hint}` } };
+    return result;
+  }
+
+  private warnOfUninterrupted(code: string, { host, text }: Statement): void {
+    if (this.run.isInSetup) return;
+    const line = text.replace(/\s+/g, " ");
+    const shown = line.length > statementCharsMax ? `${line.slice(0, statementCharsMax)}…` : line;
+    this.run.timeline.warn(
+      `${this.host.name} ${code}`,
+      `${host} sent ${JSON.stringify(shown)} to ${this.host.name}. Other sessions do not interleave between the statements of ${code} unless one waits, so races between them are untested.`,
+    );
+  }
+
+  /** @param name of a database other than the default one. */
+  private queryInRun(
+    query: Query,
+    name: string | undefined,
+    done: (result: QueryResult) => void,
+    onWait?: WaitListener,
+  ): void {
     if (this.runningQueries >= directConnectionsMax)
-      return void this.queuedQueries.push(() => this.query(query, done, onWait));
+      return void this.queuedQueries.push(() => this.queryInRun(query, name, done, onWait));
     this.runningQueries += 1;
-    const spare = this.spareSession?.isClosed ? undefined : this.spareSession;
-    this.spareSession = undefined;
-    const session = spare ?? this.openSession(this.plan.database);
+    const session =
+      (name === undefined ? this.takeSpare() : undefined) ?? this.openSession(name ?? this.plan.database);
     session.onWait = onWait;
     session.query(query.statement, query.parameters, (result) => {
       done(conclude(session, result));
-      if (session.isInTransaction || !/^\s*select\b/i.test(query.statement)) session.close();
+      if (name !== undefined || session.isInTransaction || !/^\s*select\b/i.test(query.statement))
+        session.close();
       else session.query("discard all", [], () => this.keepSpare(session));
       this.runningQueries -= 1;
       this.queuedQueries.shift()?.();
@@ -136,6 +201,12 @@ class PostgresHost implements Database {
       const [next, ...rest] = remaining ?? others;
       if (next !== undefined) this.resetUnloggedTables(next, rest);
     });
+  }
+
+  private takeSpare(): DirectSession | undefined {
+    const spare = this.spareSession;
+    this.spareSession = undefined;
+    return spare?.isClosed ? undefined : spare;
   }
 
   private keepSpare(session: DirectSession): void {

@@ -1,42 +1,47 @@
 import type { Socket } from "node:net";
-import { millisecond, second } from "../../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import type { Timer } from "../../../../core/io/clock.ts";
+import type { CrashKind } from "../../../../sim/engine/machines.ts";
 import type { Guest } from "../../guest.ts";
+import { setKeepAlive } from "../../net/handles.ts";
 import type { DatabaseFault, Statement } from "../../protocol.ts";
 import { StatementLog } from "../statement-log.ts";
 import { handshake } from "./handshake.ts";
 import type { Link } from "./link.ts";
-import { tooManyConnections } from "./lock-step/errors.ts";
-import { encode, errorResponse } from "./messages.ts";
+import { shuttingDown, startingUp, tooManyConnections } from "./lock-step/errors.ts";
+import { encode, errorResponse, type Report } from "./messages.ts";
 import type { Effect, PostgresPlan, SessionId, Startup } from "./protocol.ts";
 import { connectionsMax, port } from "./server/settings.ts";
-import { parseDuration } from "./sql/timeouts.ts";
 
-/** The default of Linux. */
-const keepAliveDefault = 7_200 * second;
+const shutdownTime: Micros = 10 * millisecond;
 
-/** Decides whether a fault hits a connection of this host. */
-export type FaultOracle = (fault: DatabaseFault, caller: string) => boolean;
+export interface ListenerPorts {
+  /** Decides whether a fault hits a connection of this host. */
+  occurs(fault: DatabaseFault, caller: string): boolean;
+  connects(database: string): void;
+  uninterrupted(code: string, statement: Statement): void;
+}
 
 /** One start of the simulated host. It joins simulated connections to sessions of the real server. */
 export class Listener {
   private readonly guest: Guest;
   private readonly link: Link;
   private readonly plan: PostgresPlan;
-  private readonly occurs: FaultOracle;
+  private readonly ports: ListenerPorts;
   private readonly sessions = new Set<SessionId>();
   /** Commits that wait for the disk. One sync serves all that arrived before it began. */
   private readonly commits: SessionId[] = [];
+  /** How many of them the sync in progress serves. Only their records have been written. */
+  private writtenCommits = 0;
+  isStarting = false;
   isStopping = false;
 
-  constructor(guest: Guest, link: Link, plan: PostgresPlan, occurs: FaultOracle) {
+  constructor(guest: Guest, link: Link, plan: PostgresPlan, ports: ListenerPorts) {
     this.guest = guest;
     this.link = link;
     this.plan = plan;
-    this.occurs = occurs;
-    const keepAlive = parseDuration(plan.settings["tcp_keepalives_idle"] ?? "0", "s") || keepAliveDefault;
+    this.ports = ports;
     const server = guest.builtin<typeof import("node:net")>("net").createServer((tcp) => {
-      tcp.setKeepAlive(true, keepAlive / millisecond);
       handshake(guest, tcp, {
         started: (socket, startup, rest) => this.accept(tcp, socket, startup, rest),
         canceled: (session) => link.send({ type: "cancel", session }),
@@ -44,36 +49,48 @@ export class Listener {
     });
     server.listen(Number(plan.settings["port"] ?? port));
     guest.process.on("SIGTERM", () => {
-      server.close();
-      this.terminateSessions();
-      guest.later(millisecond, () => guest.process.exit(0));
+      this.terminateSessions([...this.commits]);
+      guest.later(shutdownTime, () => guest.process.exit(0));
     });
   }
 
-  terminateSessions(): void {
+  /** A commit's record is written before it is synced, so a kill keeps it, and a power loss may. */
+  ended(how: CrashKind): void {
+    const written = this.commits.slice(0, this.writtenCommits);
+    this.terminateSessions(written.filter((id) => how === "kill" || this.link.ports.seed(id) % 2 === 0));
+  }
+
+  private terminateSessions(committed: readonly SessionId[]): void {
     this.isStopping = true;
-    this.link.send({ type: "terminate", sessions: [...this.sessions] });
+    this.link.send({ type: "terminate", sessions: [...this.sessions], committed });
+  }
+
+  private refusal(caller: string): Report | undefined {
+    if (this.isStopping) return shuttingDown;
+    if (this.isStarting) return startingUp;
+    const isFull = this.sessions.size >= connectionsMax(this.plan);
+    return isFull || this.ports.occurs("postgres.tooManyConnections", caller)
+      ? tooManyConnections
+      : undefined;
   }
 
   /** @param socket `tcp`, or the TLS socket over it. */
   private accept(tcp: Socket, socket: Socket, startup: Startup, rest: Buffer): void {
-    const { guest, link } = this;
-    if (this.isStopping) return void socket.destroy();
+    const { guest, link, ports } = this;
     const log = StatementLog.accepted(guest.host, tcp);
-    if (
-      this.sessions.size >= connectionsMax(this.plan) ||
-      this.occurs("postgres.tooManyConnections", log.host)
-    ) {
-      log.failed(log.begin("(connect)"), `FATAL ${tooManyConnections.C}: ${tooManyConnections.M}`);
-      return void socket.end(encode([errorResponse("FATAL", tooManyConnections)]));
+    const refusal = this.refusal(log.host);
+    if (refusal !== undefined) {
+      log.failed(log.begin("(connect)"), `FATAL ${refusal.C}: ${refusal.M}`);
+      return void socket.end(encode([errorResponse("FATAL", refusal)]));
     }
     let statement: Statement | undefined;
     let timer: Timer | undefined;
     const act = (effect: Effect): void => {
       if (effect.type === "sync" && this.commits.push(session) === 1) this.sync();
       else if (effect.type === "closed") socket.end();
+      else if (effect.type === "keep-alive") setKeepAlive(tcp, effect.options);
       else if (effect.type === "output" && socket.writable && !tcp.destroyed) {
-        if (effect.hasCommitted && this.occurs("postgres.resetAfterCommit", log.host)) tcp.resetAndDestroy();
+        if (effect.hasCommitted && ports.occurs("postgres.resetAfterCommit", log.host)) tcp.resetAndDestroy();
         else socket.write(effect.bytes);
       } else if (effect.type === "timer") {
         timer?.cancel();
@@ -86,6 +103,9 @@ export class Listener {
     const apply = (effect: Effect): void => {
       if (effect.type === "closed") this.sessions.delete(session);
       if (effect.type === "statement") statement = log.begin(effect.text, effect.parameters);
+      else if (effect.type === "connects") ports.connects(effect.database);
+      else if (effect.type === "uninterrupted" && statement !== undefined)
+        ports.uninterrupted(effect.code, statement);
       else if (effect.type === "waits" && statement !== undefined)
         log.waits(statement, link.connectionNames(effect.blockers));
       else if (effect.type === "result" && statement !== undefined)
@@ -99,16 +119,18 @@ export class Listener {
       link.send({ type: "input", session, bytes: new Uint8Array(bytes) });
     this.sessions.add(session);
     socket.on("data", receive).on("close", () => link.send({ type: "disconnect", session }));
-    link.open(session, startup);
+    link.open(session, startup, tcp.remoteAddress?.replace("::ffff:", "") ?? "");
     if (rest.length > 0) receive(rest);
   }
 
   /** The simulated disk holds no data, and only determines how long a commit takes. Its errors are ignored. */
   private sync(): void {
     const { commits } = this;
-    const count = commits.length;
+    this.writtenCommits = commits.length;
     this.guest.builtin<typeof import("node:fs")>("fs").writeFile("wal", "x", { flush: true }, () => {
-      for (const session of commits.splice(0, count)) this.link.send({ type: "synced", session });
+      const synced = commits.splice(0, this.writtenCommits);
+      this.writtenCommits = 0;
+      for (const session of synced) this.link.send({ type: "synced", session });
       if (commits.length > 0) this.sync();
     });
   }

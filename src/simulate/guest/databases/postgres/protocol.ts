@@ -1,5 +1,6 @@
 /** The messages between a simulated PostgreSQL host and the thread that drives the real server. */
 import type { Micros } from "../../../../core/base/units.ts";
+import type { KeepAlive } from "../../net/stream.ts";
 
 /** The validated options of `postgres()`. */
 export interface PostgresPlan {
@@ -26,8 +27,16 @@ export interface Instant {
   readonly wall: Micros;
 }
 
-export type SessionEvent = { readonly session: SessionId } & (
-  | { readonly type: "open"; readonly startup: Startup; readonly seed: number }
+export type SessionEvent = {
+  readonly session: SessionId;
+} & /** `address` is that of a client on the network. */
+(
+  | {
+      readonly type: "open";
+      readonly startup: Startup;
+      readonly seed: number;
+      readonly address: string | undefined;
+    }
   | { readonly type: "input"; readonly bytes: Uint8Array }
   | { readonly type: "disconnect" | "synced" | "timer" | "cancel" }
 );
@@ -35,7 +44,12 @@ export type SessionEvent = { readonly session: SessionId } & (
 export type ServerEvent =
   | SessionEvent
   | { readonly type: "start" | "crash" }
-  | { readonly type: "terminate"; readonly sessions: readonly SessionId[] };
+  /** Those in `committed` first complete the commit for which they await `synced`. */
+  | {
+      readonly type: "terminate";
+      readonly sessions: readonly SessionId[];
+      readonly committed?: readonly SessionId[];
+    };
 
 export type Effect =
   | { readonly type: "output"; readonly bytes: Uint8Array; readonly hasCommitted: boolean }
@@ -43,6 +57,10 @@ export type Effect =
   | { readonly type: "sync" }
   /** Replaces the session's timer. Infinity cancels it. */
   | { readonly type: "timer"; readonly at: Micros }
+  | { readonly type: "connects"; readonly database: string }
+  | { readonly type: "keep-alive"; readonly options: KeepAlive }
+  /** The latest statement runs `code`, whose statements do not interleave with other sessions. */
+  | { readonly type: "uninterrupted"; readonly code: string }
   | { readonly type: "closed" }
   | { readonly type: "statement"; readonly text: string; readonly parameters: readonly unknown[] }
   | { readonly type: "waits"; readonly blockers: readonly SessionId[] }

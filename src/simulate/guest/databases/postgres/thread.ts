@@ -3,13 +3,12 @@
 import { createHash } from "node:crypto";
 import { workerData } from "node:worker_threads";
 import { required } from "../../../../core/base/assert.ts";
-import { LockStep } from "./lock-step/lock-step.ts";
+import { type Code, LockStep } from "./lock-step/lock-step.ts";
 import { Monitor } from "./lock-step/monitor.ts";
 import { type Command, type PostgresPlan, Refusal, type Reply } from "./protocol.ts";
 import { Cluster, monitorDatabase } from "./server/cluster.ts";
 import type { Image } from "./server/data-directory.ts";
 import { Workspace } from "./server/workspace.ts";
-import type { Trait } from "./sql/rewrite.ts";
 import { quoteName } from "./sql/tokens.ts";
 import type { ThreadData } from "./thread-call.ts";
 
@@ -20,7 +19,7 @@ const runs = new Map<number, LockStep>();
 /** By installation and locale. */
 const emptyImages = new Map<string, Image>();
 /** By plan, oldest first. */
-const templates = new Map<string, { readonly image: Image; readonly traits: ReadonlySet<Trait> }>();
+const templates = new Map<string, Code & { readonly image: Image }>();
 let workspace: Workspace | undefined;
 
 const templateKey = (server: number, plan: PostgresPlan, image: string | undefined): string =>
@@ -44,7 +43,7 @@ async function reset(server: number, cluster: Cluster, plan: PostgresPlan, image
   const { database = "postgres" } = plan;
   if (template === undefined && database !== "postgres")
     await admin.query(`create database ${quoteName(database)}`);
-  runs.set(server, new LockStep(plan, cluster, await Monitor.open(admin), template?.traits ?? []));
+  runs.set(server, new LockStep(plan, cluster, await Monitor.open(admin), template));
   return template === undefined ? { type: "no-template" } : { type: "done", effects: [] };
 }
 
@@ -60,6 +59,7 @@ async function execute(command: Command): Promise<Reply> {
   templates.set(templateKey(server, run.plan, command.image), {
     image: await cluster.capture(),
     traits: run.traits,
+    routines: run.routines,
   });
   for (const key of [...templates.keys()].slice(0, -templatesMax)) templates.delete(key);
   return command.image === undefined ? reset(server, cluster, run.plan) : { type: "done", effects: [] };

@@ -10,8 +10,10 @@ import {
 import { type Effect, type Instant, Refusal, type SessionId } from "../protocol.ts";
 import type { Backend } from "../server/backend.ts";
 import { callCode } from "../sql/catalog.ts";
+import { endsTransaction, exceedsPauses, type Pause } from "../sql/commands.ts";
 import type { Trait } from "../sql/rewrite.ts";
-import { observedSettings, storedName } from "../sql/timeouts.ts";
+import { findSteps, type Routines } from "../sql/routines.ts";
+import { keepAliveOf, observedSettings, storedName } from "../sql/timeouts.ts";
 import { canceled, timeoutErrors } from "./errors.ts";
 import { Outbox } from "./outbox.ts";
 import { showsRealClock } from "./real-clock.ts";
@@ -22,6 +24,7 @@ import { SessionTimers } from "./session-timers.ts";
 export interface ConversationContext {
   readonly now: Instant;
   readonly traits: Set<Trait>;
+  readonly routines: Routines;
   /** The latest commit that a real server would have acknowledged before its sync. */
   asynchronousCommitAt: Instant | undefined;
   /** 0 for a process that is not a session's. */
@@ -37,13 +40,15 @@ const sampleReport =
 
 /** Follows the protocol between a client and its backend, and removes from it what differs between two runs. */
 export class Conversation {
-  readonly requests: RequestQueue = new RequestQueue();
+  readonly requests: RequestQueue;
   readonly outbox: Outbox = new Outbox();
   readonly timers: SessionTimers = new SessionTimers();
   readonly recorder: Recorder;
   /** From the latest ReadyForQuery: idle, in a transaction block, or in a failed one. */
   status = "I";
-  /** Whether nothing has been sent since then. */
+  /** Unlike `status`, it follows the statements of a pipeline. */
+  isInBlock = false;
+  /** Whether nothing has been sent since the latest ReadyForQuery. */
   isReady = false;
   hasListened = false;
   statementAt: Instant;
@@ -54,6 +59,7 @@ export class Conversation {
   cancelReason: Report | undefined;
   private readonly backend: Backend;
   private readonly context: ConversationContext;
+  private readonly emit: (effect: Effect) => void;
   private request: Request = { messages: [], replies: untilReady };
   private repliesDue = untilReady;
   /** The type of the next reply to something that the client did not send. */
@@ -62,7 +68,14 @@ export class Conversation {
   private maySettingsRevert = false;
   private commitsAsynchronously = false;
 
-  constructor(backend: Backend, context: ConversationContext, emit: (effect: Effect) => void) {
+  constructor(
+    backend: Backend,
+    context: ConversationContext,
+    emit: (effect: Effect) => void,
+    interleaves: boolean,
+  ) {
+    this.requests = new RequestQueue(interleaves);
+    this.emit = emit;
     this.backend = backend;
     this.context = context;
     this.recorder = new Recorder(emit);
@@ -73,18 +86,47 @@ export class Conversation {
     return this.repliesDue === 0;
   }
 
+  get hasExecuted(): boolean {
+    return this.request.executes === true || this.request.commits === true;
+  }
+
   /** The request has arrived. A commit is sent only later. */
   begin(request: Request): void {
-    const { now, traits } = this.context;
+    const { now, traits, routines } = this.context;
     this.request = request;
     this.recorder.begin(request);
     this.timers.stop("idle_session_timeout", "idle_in_transaction_session_timeout");
     if (request.statement === undefined) return;
     for (const trait of request.statement.traits) traits.add(trait);
     if (request.statement.changesSetting) this.areSettingsStale = this.maySettingsRevert = true;
-    if (this.transactionAt === undefined) this.timers.start(now.monotonic, "transaction_timeout");
-    this.transactionAt ??= now;
+    const { commands } = request.statement;
+    for (const { routine } of commands) if (routine?.name !== undefined) routines.set(routine.name, routine);
+    // No pause precedes the first statement of a query.
+    if (this.transactionAt === undefined || (commands.length > 1 && endsTransaction(commands[0])))
+      this.beginTransaction(now);
     this.statementAt = now;
+  }
+
+  /** What the current request runs without a pause, although it has several statements. */
+  findUninterrupted(): string | undefined {
+    const { statement, executes } = this.request;
+    if (statement === undefined || executes !== true) return undefined;
+    if (exceedsPauses(statement.commands)) return "a long query";
+    for (const { routine } of statement.commands) {
+      const found = routine && routine.name === undefined && findSteps(routine, this.context.routines);
+      if (found) return found === "DO" ? "a DO block" : `${found}()`;
+    }
+    return undefined;
+  }
+
+  /** Call it before the backend continues after a call of `quorumlog_pause`. */
+  resume(pause: Pause): void {
+    const { context } = this;
+    const isInner = pause.startsWith("inner");
+    if (!isInner) this.hiddenType = "C";
+    // Only in a procedure does the server read its clock again. Otherwise the time of the query counts.
+    if (pause !== "statement") this.beginTransaction(isInner ? context.now : this.statementAt);
+    if (pause === "inner commit" && this.commitsAsynchronously) context.asynchronousCommitAt = context.now;
   }
 
   send(): void {
@@ -124,9 +166,21 @@ export class Conversation {
   }
 
   /** Takes the values of `observedSettings`. */
-  private configure([synchronousCommit, ...timeouts]: readonly string[]): void {
-    this.commitsAsynchronously = synchronousCommit === "off";
-    this.timers.configure(timeouts, this.recorder.sql);
+  private configure(texts: readonly string[]): void {
+    const values = new Map(observedSettings.map((name, i) => [name, texts[i] ?? ""]));
+    this.commitsAsynchronously = values.get("synchronous_commit") === "off";
+    this.timers.configure(values, this.recorder.sql);
+    this.emit({ type: "keep-alive", options: keepAliveOf(values, this.recorder.sql) });
+  }
+
+  private beginTransaction(at: Instant): void {
+    this.transactionAt = at;
+    this.timers.start(this.context.now.monotonic, "transaction_timeout");
+  }
+
+  private endTransaction(): void {
+    this.transactionAt = undefined;
+    this.timers.stop("transaction_timeout");
   }
 
   private translate(received: Message): Message | undefined {
@@ -150,13 +204,13 @@ export class Conversation {
 
   private onReady(status: string): void {
     this.status = status;
+    this.isInBlock = status !== "I";
     this.isReady = true;
     this.repliesDue = 0;
     const idleTimeout = status === "I" ? "idle_session_timeout" : "idle_in_transaction_session_timeout";
     this.timers.start(this.context.now.monotonic, idleTimeout);
     if (status !== "I") return;
-    this.transactionAt = undefined;
-    this.timers.stop("transaction_timeout");
+    this.endTransaction();
     this.areSettingsStale ||= this.maySettingsRevert;
   }
 
@@ -166,10 +220,14 @@ export class Conversation {
     this.hasListened ||= tag === "LISTEN";
     this.areSettingsStale ||=
       /^(RESET|DISCARD)/.test(tag) || (this.maySettingsRevert && /^(ROLLBACK|COMMIT)/.test(tag));
-    if (tag !== "COMMIT") return;
-    // Another transaction may follow without a ReadyForQuery.
-    this.transactionAt = now;
-    this.timers.start(now.monotonic, "transaction_timeout");
+    // In a pipeline, another transaction may follow without a ReadyForQuery.
+    const [command, second] = this.request.statement?.commands ?? [];
+    if (command === undefined || second !== undefined) return;
+    this.isInBlock ||= command.role === "begins";
+    if (!endsTransaction(command)) return;
+    this.isInBlock = command.isChained;
+    if (command.isChained) this.beginTransaction(this.statementAt);
+    else this.endTransaction();
   }
 
   private onNotice(notice: Message): Message | undefined {

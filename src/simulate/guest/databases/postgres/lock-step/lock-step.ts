@@ -10,11 +10,18 @@ import {
 import type { Cluster } from "../server/cluster.ts";
 import { superuser } from "../server/settings.ts";
 import type { Trait } from "../sql/rewrite.ts";
+import type { Routines } from "../sql/routines.ts";
 import { parseDuration, storedName } from "../sql/timeouts.ts";
 import { canceled, terminated } from "./errors.ts";
 import { Mailbox } from "./mailbox.ts";
 import type { Monitor } from "./monitor.ts";
 import { Session, type SessionContext } from "./session.ts";
+
+/** What is known about the code in a server's databases. */
+export interface Code {
+  readonly traits: Set<Trait>;
+  readonly routines: Routines;
+}
 
 /**
  * Drives a real server through one run. One backend runs at a time, and a step ends when each is idle or waits,
@@ -29,6 +36,7 @@ export class LockStep implements SessionContext {
   readonly monitor: Monitor;
   readonly mailbox: Mailbox;
   readonly traits: Set<Trait>;
+  readonly routines: Routines;
   readonly effects: Effects = [];
   readonly sessions: Map<SessionId, Session> = new Map();
   readonly blocked: Set<Session> = new Set();
@@ -36,12 +44,13 @@ export class LockStep implements SessionContext {
   /** A notification can outlive the session that sent it. */
   private readonly formerPids = new Map<number, SessionId>();
 
-  constructor(plan: PostgresPlan, cluster: Cluster, monitor: Monitor, traits: Iterable<Trait>) {
+  constructor(plan: PostgresPlan, cluster: Cluster, monitor: Monitor, code: Code | undefined) {
     this.plan = plan;
     this.cluster = cluster;
     this.monitor = monitor;
     this.mailbox = new Mailbox(cluster.data);
-    this.traits = new Set(traits);
+    this.traits = new Set(code?.traits);
+    this.routines = new Map(code?.routines);
   }
 
   simulatedPid(realPid: number): SessionId {
@@ -78,21 +87,20 @@ export class LockStep implements SessionContext {
       case "crash":
         return this.refuseLostCommits();
       case "terminate":
+        for (const id of event.committed ?? []) await this.sessions.get(id)?.shutDown();
         for (const id of event.sessions) await this.sessions.get(id)?.terminate(terminated);
         return;
       case "open": {
-        const opened = new Session(
-          event.session,
-          this.cluster.connect(await this.adapt(event.startup)),
-          this,
-        );
+        const startup = await this.adapt(event.startup);
+        const opened = new Session(event.session, event.address, this.cluster.connect(startup), this);
+        this.effects.push([opened.id, { type: "connects", database: startup.parameters["database"] ?? "" }]);
         this.sessions.set(opened.id, opened);
         return opened.open(event.seed);
       }
       case "input":
         return session?.conversation.requests.push(event.bytes);
       case "disconnect":
-        return session?.conversation.requests.disconnect();
+        return session?.onDisconnect();
       case "synced":
         return session?.onSynced();
       case "timer":

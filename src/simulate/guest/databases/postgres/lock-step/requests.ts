@@ -1,9 +1,11 @@
 import { extendedQuery, FieldReader, type Message, MessageReader, message } from "../messages.ts";
+import { type Command, describeCommands, doesWork, withPauses } from "../sql/commands.ts";
 import { type Rewritten, rewrite } from "../sql/rewrite.ts";
 
 export interface Parsed extends Rewritten {
   /** As the client sent it. */
   readonly text: string;
+  readonly commands: readonly Command[];
   /** Remembered for the log, because a driver may ask for them only once. */
   columns?: readonly string[];
 }
@@ -19,6 +21,7 @@ export interface Request extends Partial<Portal> {
   /** How many replies complete it. Infinity if only ReadyForQuery does. */
   readonly replies: number;
   readonly executes?: boolean;
+  /** Whether it waits for the disk before it is sent. */
   readonly commits?: boolean;
   /** Whether the client asked for the replies with Flush. */
   readonly isFlushed?: boolean;
@@ -27,28 +30,29 @@ export interface Request extends Partial<Portal> {
 }
 
 export const untilReady: number = Number.POSITIVE_INFINITY;
-const dataCommand = /^(select|insert|update|delete|merge|with)$/;
 const cachedMax = 1_000;
 const cachedCharsMax = 20_000;
 const cache = new Map<string, Parsed>();
 
 /** @param raw decoded as Latin-1, which preserves the bytes of any encoding. */
 function parse(raw: string): Parsed {
-  const parsed = cache.get(raw) ?? { ...rewrite(raw), text: Buffer.from(raw, "latin1").toString() };
+  let parsed = cache.get(raw);
+  if (parsed === undefined) {
+    const rewritten = rewrite(raw);
+    const text = Buffer.from(raw, "latin1").toString();
+    parsed = { ...rewritten, text, commands: describeCommands(rewritten.sql) };
+  }
   if (cache.size >= cachedMax) cache.clear();
   if (raw.length <= cachedCharsMax) cache.set(raw, parsed);
   return { ...parsed };
 }
 
-const encodeSql = ({ sql }: Parsed): Buffer => Buffer.from(`${sql}\0`, "latin1");
-const hasCommit = (statement: Parsed | undefined): boolean =>
-  statement?.commands.some((command) => command === "commit" || command === "end") === true;
-const accessesData = (statement: Parsed | undefined): boolean =>
-  statement?.commands.length === 1 && dataCommand.test(statement.commands[0] ?? "");
+const encodeSql = (sql: string): Buffer => Buffer.from(`${sql}\0`, "latin1");
 
 /**
  * Cuts a client's messages into requests. Outside a transaction block, a statement and its commit are separate
- * requests, so that another session can run between them as it can on a real server.
+ * requests, so that another session can run between them as it can on a real server. A query of several statements
+ * must stay one request, and waits inside the server instead.
  */
 export class RequestQueue {
   /** Set during COPY FROM STDIN, to the protocol that began it. */
@@ -60,6 +64,14 @@ export class RequestQueue {
   private readonly portals = new Map<string, Portal>();
   private isSkipping = false;
   private needsCommit = false;
+  /** A simple query was converted, and the Sync that ends it is yet to be sent. */
+  private owesSync = false;
+  private readonly interleaves: boolean;
+
+  /** @param interleaves false to send each simple query as it is. */
+  constructor(interleaves: boolean) {
+    this.interleaves = interleaves;
+  }
 
   push(bytes: Uint8Array): void {
     for (const received of this.reader.push(bytes)) this.pending.push(received);
@@ -83,6 +95,8 @@ export class RequestQueue {
   /** @returns undefined if more input is needed. @throws Refusal */
   next(isInBlock: boolean): Request | "terminate" | undefined {
     if (this.copy !== undefined) return this.nextCopy();
+    if (this.owesSync) this.pending.unshift(message("S"));
+    this.owesSync = false;
     this.takeWhile((type) => (this.isSkipping ? !"SX?".includes(type) : "dcf".includes(type)));
     const [first] = this.pending;
     if (first === undefined) return undefined;
@@ -92,19 +106,17 @@ export class RequestQueue {
     this.pending.shift();
     if (first.type !== "Q") return { messages: [first], replies: untilReady };
     const statement = parse(new FieldReader(first.body).text("latin1"));
-    const sql = encodeSql(statement);
-    this.needsCommit = !isInBlock && accessesData(statement) && !statement.hasPlaceholder;
-    if (!this.needsCommit)
-      return {
-        messages: [message("Q", sql)],
-        replies: untilReady,
-        statement,
-        executes: true,
-        commits: hasCommit(statement),
-      };
-    this.pending.unshift(message("S"));
-    const messages = extendedQuery("", sql);
-    return { messages, replies: messages.length, statement, executes: true, isConverted: true };
+    const { sql, commands, hasPlaceholder } = statement;
+    const [command, second] = this.interleaves ? commands : [];
+    this.needsCommit = !isInBlock && doesWork(command) && second === undefined && !hasPlaceholder;
+    this.owesSync = this.needsCommit;
+    if (this.needsCommit) {
+      const messages = extendedQuery("", encodeSql(sql));
+      return { messages, replies: messages.length, statement, executes: true, isConverted: true };
+    }
+    const query = message("Q", encodeSql(second === undefined ? sql : withPauses(sql, commands, isInBlock)));
+    const commits = command?.role === "commits";
+    return { messages: [query], replies: untilReady, statement, executes: true, commits };
   }
 
   /** The server does not acknowledge data, so it gets all of it at once. */
@@ -130,7 +142,7 @@ export class RequestQueue {
       if (type === "P") {
         const statement = parse(fields.text("latin1"));
         this.statements.set(name, statement);
-        messages[i] = message("P", name, encodeSql(statement), fields.rest);
+        messages[i] = message("P", name, encodeSql(statement.sql), fields.rest);
         portal = { statement, parameters: [] };
       } else if (type === "B") {
         const statement = this.statements.get(fields.text());
@@ -142,10 +154,11 @@ export class RequestQueue {
       else if (type === "C") (name.startsWith("S") ? this.statements : this.portals).delete(name.slice(1));
     }
     const executes = messages.at(-1)?.type === "E";
-    const defersCommit = executes && !isInBlock && accessesData(portal?.statement);
+    const command = executes ? portal?.statement?.commands[0] : undefined;
+    const defersCommit = !isInBlock && doesWork(command);
     const isFlushed = this.takeIf("H").length > 0;
     const sync = defersCommit ? [] : this.takeIf("S");
-    const commits = (executes && hasCommit(portal?.statement)) || (sync.length > 0 && this.needsCommit);
+    const commits = command?.role === "commits" || (sync.length > 0 && this.needsCommit);
     this.needsCommit = defersCommit || (this.needsCommit && !commits);
     const replies = sync.length > 0 ? untilReady : messages.length;
     return { ...portal, messages: [...messages, ...sync], replies, executes, commits, isFlushed };

@@ -11,6 +11,8 @@ import {
 } from "../protocol.ts";
 import type { Backend } from "../server/backend.ts";
 import { realDeadlockCheckMs } from "../server/settings.ts";
+import { statementGap } from "../sql/catalog.ts";
+import type { Pause } from "../sql/commands.ts";
 import { checkExtension } from "../sql/extensions.ts";
 import { rewrite } from "../sql/rewrite.ts";
 import { Conversation, type ConversationContext } from "./conversation.ts";
@@ -33,7 +35,7 @@ export interface SessionContext extends ConversationContext {
   active: Session | undefined;
 }
 
-type State = "idle" | "running" | "blocked" | "sleeping" | "syncing" | "closed";
+type State = "idle" | "running" | "blocked" | "sleeping" | "pausing" | "syncing" | "closed";
 
 const never: Micros = Number.POSITIVE_INFINITY;
 const pollMsMax = 20;
@@ -48,6 +50,8 @@ export class Session {
   readonly id: SessionId;
   readonly backend: Backend;
   readonly conversation: Conversation;
+  /** The client's. A session without one serves the test itself, and runs each query in one go. */
+  private readonly address: string | undefined;
   private readonly context: SessionContext;
   private readonly openedAt: Instant;
   private state: State = "running";
@@ -55,12 +59,24 @@ export class Session {
   private turn = 0;
   private wakeAt = never;
   private timerAt = never;
+  /** When it last completed a statement or a commit. */
+  private completedAt = never;
+  /** What ends the state `pausing` or `syncing`. Undefined if the request has not been sent yet. */
+  private pause: Pause | undefined;
+  /** A cancellation that arrived during `pause`. */
+  private deferredCancel: Report | undefined;
 
-  constructor(id: SessionId, backend: Backend, context: SessionContext) {
+  constructor(id: SessionId, address: string | undefined, backend: Backend, context: SessionContext) {
+    this.address = address;
     this.id = id;
     this.backend = backend;
     this.context = context;
-    this.conversation = new Conversation(backend, context, (effect) => this.emit(effect));
+    this.conversation = new Conversation(
+      backend,
+      context,
+      (effect) => this.emit(effect),
+      address !== undefined,
+    );
     this.openedAt = this.changedAt = context.now;
   }
 
@@ -79,21 +95,32 @@ export class Session {
     const { conversation } = this;
     if (this.state !== "idle") return false;
     this.context.active = this;
-    const request = conversation.requests.next(conversation.status !== "I");
+    const request = conversation.requests.next(conversation.isInBlock);
     if (request === undefined) return false;
     if (request === "terminate") await this.terminate();
     else {
       conversation.begin(request);
-      if (request.commits) {
-        this.enter("syncing");
-        this.emit({ type: "sync" });
-      } else await this.run(() => conversation.send());
+      this.warnIfUninterrupted();
+      const isPipelined = this.address !== undefined && this.completedAt === this.context.now.monotonic;
+      if (request.commits) this.wait("syncing");
+      else if (request.executes && isPipelined) this.wait("pausing");
+      else await this.run(() => conversation.send());
     }
     return true;
   }
 
   async onSynced(): Promise<void> {
-    if (this.state === "syncing") await this.run(() => this.conversation.send());
+    if (this.state === "syncing") await this.resume();
+  }
+
+  onDisconnect(): void {
+    const { requests, timers, statementAt } = this.conversation;
+    requests.disconnect();
+    timers.expireNextPeriod(
+      "client_connection_check_interval",
+      statementAt.monotonic,
+      this.context.now.monotonic,
+    );
   }
 
   onLockGranted(): Promise<void> {
@@ -105,15 +132,18 @@ export class Session {
     const { name, at } = timers.next;
     this.timerAt = never;
     if (Math.min(at, this.wakeAt) > this.context.now.monotonic) return;
-    if (name === undefined || this.wakeAt < at) return this.run(this.answering(""));
+    if (name === undefined || this.wakeAt < at)
+      return this.state === "pausing" ? this.resume() : this.run(this.answering(""));
     timers.stop(name);
     if (name === "deadlock_timeout") await this.checkDeadlock();
     else if (name === "statement_timeout" || name === "lock_timeout") await this.cancel(timeoutErrors[name]);
-    else await this.terminate(timeoutErrors[name]);
+    // A commit cannot be interrupted.
+    else if (this.state !== "syncing") await this.terminate(timeoutErrors[name]);
   }
 
   async cancel(reason: Report): Promise<void> {
     const { conversation, backend, state } = this;
+    if (this.pause !== undefined && this.pause !== "commit") this.deferredCancel = reason;
     const isCopying = conversation.requests.copy !== undefined;
     if (state !== "blocked" && state !== "sleeping" && !isCopying) return;
     conversation.cancelReason = reason;
@@ -125,6 +155,12 @@ export class Session {
       () => backend.signal("SIGINT", "SIGCONT"),
       async () => (await this.identifyWait()) !== wait,
     );
+  }
+
+  /** As SIGTERM does, which a commit in progress defers. */
+  async shutDown(): Promise<void> {
+    await this.onSynced();
+    await this.terminate(terminated);
   }
 
   /** @param reason undefined if the client has left. */
@@ -158,6 +194,29 @@ export class Session {
     if (this.isClosed) this.emit({ type: "closed" });
   }
 
+  /** Lets the other sessions run until the disk has synced, or for a moment. */
+  private wait(state: "syncing" | "pausing", pause?: Pause): void {
+    this.enter(state);
+    this.pause = pause;
+    if (state === "syncing") this.emit({ type: "sync" });
+    else this.wakeAt = this.context.now.monotonic + statementGap;
+  }
+
+  private resume(): Promise<void> {
+    const { conversation, pause, deferredCancel } = this;
+    if (pause === undefined) return this.run(() => conversation.send());
+    if (deferredCancel === undefined) conversation.resume(pause);
+    else conversation.cancelReason = deferredCancel;
+    return this.run(this.answering(deferredCancel === undefined ? "" : "cancel"));
+  }
+
+  private warnIfUninterrupted(): void {
+    const code = this.address === undefined ? undefined : this.conversation.findUninterrupted();
+    if (code === undefined) return;
+    if ([...this.context.sessions.values()].some((other) => other !== this && other.address !== undefined))
+      this.emit({ type: "uninterrupted", code });
+  }
+
   /** @param hasReacted false while the backend is still in a wait that it is about to leave. */
   private async run(release: () => void, hasReacted?: () => Promise<boolean>): Promise<void> {
     const { backend, conversation } = this;
@@ -170,6 +229,7 @@ export class Session {
       else if (conversation.isComplete) {
         await conversation.finish();
         this.enter("idle");
+        if (conversation.hasExecuted) this.completedAt = this.context.now.monotonic;
       } else {
         await backend.activity(Math.min(pollMsMax, 1 + polls++));
         if (!backend.hasNews && (hasReacted === undefined || (await hasReacted())))
@@ -189,6 +249,7 @@ export class Session {
       transaction: timestamp(transactionAt.wall),
       start: timestamp(context.startedAt.wall),
       session: `${this.id}`,
+      address: this.address ?? "",
     });
   }
 
@@ -243,6 +304,8 @@ export class Session {
     const { conversation, context } = this;
     conversation.call = undefined;
     if (verb === "refuse") throw new Refusal(argument, conversation.recorder.sql);
+    if (verb === "pause")
+      return this.wait(argument.endsWith("commit") ? "syncing" : "pausing", argument as Pause);
     if (verb === "sleep") {
       this.enter("sleeping");
       this.wakeAt = context.now.monotonic + Math.max(0, Math.round(Number(argument) * second) || 0);
@@ -255,7 +318,7 @@ export class Session {
     else if (verb === "rewrite") answer = rewrite(argument, "dynamic", context.traits).sql;
     else if (verb === "extension")
       checkExtension(argument, context.plan.allowExtensions, conversation.recorder.sql);
-    else if (verb === "terminate") await target?.terminate(terminated);
+    else if (verb === "terminate") await target?.shutDown();
     else if (target !== this) await target?.cancel(canceled);
     else [answer, conversation.cancelReason] = ["cancel", canceled];
     if (this.isClosed) return;
@@ -276,6 +339,7 @@ export class Session {
     return {
       real_pid: this.backend.pid,
       pid: this.id,
+      client_addr: this.address,
       backend_start: timestamp(this.openedAt.wall),
       xact_start: transactionAt && timestamp(transactionAt.wall),
       query_start: timestamp(statementAt.wall),
@@ -291,6 +355,7 @@ export class Session {
     this.state = state;
     this.changedAt = this.context.now;
     this.wakeAt = never;
+    this.pause = this.deferredCancel = undefined;
     this.conversation.timers.stop("lock_timeout", "deadlock_timeout");
     if (state === "blocked") this.context.blocked.add(this);
     else this.context.blocked.delete(this);

@@ -1,5 +1,5 @@
 import type { PostgresPlan } from "../protocol.ts";
-import { isTimeout, parseDuration, storedName, timeoutNames } from "../sql/timeouts.ts";
+import { isRedirected, parseDuration, redirectedSettings, storedName } from "../sql/timeouts.ts";
 
 export const superuser = "postgres";
 export const port = 5432;
@@ -50,11 +50,11 @@ export function serverArguments(
   for (const [name, value] of Object.entries(settings)) {
     if (storedName(name) in fixed || (reserved.test(name) && !name.includes(".")))
       throw new Error(`The setting ${name} is fixed in a simulation. Remove it.`);
-    if (isTimeout(name) && Number.isNaN(parseDuration(value, "ms")))
+    if (isRedirected(name) && Number.isNaN(parseDuration(value, "ms")))
       throw new Error(`The setting ${name} must be a duration such as "5s", but is "${value}".`);
   }
   const chosen = {
-    ...Object.fromEntries(timeoutNames.map((name) => [name, "0"])),
+    ...Object.fromEntries(redirectedSettings.map((name) => [name, "0"])),
     deadlock_timeout: "1s",
     shared_buffers: "32MB",
     timezone: "UTC",
@@ -63,6 +63,7 @@ export function serverArguments(
     default_statistics_target: "1000",
     ...settings,
     max_connections: connectionsMax({ settings }) + 2 * directConnectionsMax,
+    "quorumlog.max_connections": connectionsMax({ settings }),
   };
   const all = [
     ...Object.entries(chosen).map(([name, value]) => [storedName(name), value]),

@@ -3,24 +3,34 @@
  * its id, so each is renamed to `real_NAME`, and a new one in `pg_catalog` takes its name under any search path.
  * `lock-step/mailbox.ts` is the other side of `quorumlog_state` and `quorumlog_ask`.
  */
+import type { Micros } from "../../../../../core/base/units.ts";
 import { notableSql } from "./rewrite.ts";
-import { observedSettings, storedName, timeoutNames } from "./timeouts.ts";
+import { keepAliveDefaults, observedSettings, redirectedSettings, storedName } from "./timeouts.ts";
 
 /** Marks the notices that are meant for the simulator. */
 export const callCode = "QL000";
 export const stateFile = "quorumlog-state";
 export const answerFilePrefix = "quorumlog-answer-";
 /** In the order in which the file holds them. */
-export const stateFields = ["clock", "statement", "transaction", "start", "session", "turn"] as const;
+export const stateFields = [
+  "clock",
+  "statement",
+  "transaction",
+  "start",
+  "session",
+  "address",
+  "turn",
+] as const;
+/** The time between two statements of a session. By default, no network delay is shorter. */
+export const statementGap: Micros = 200;
 
 const state = (field: (typeof stateFields)[number]): string =>
   `quorumlog_state(${stateFields.indexOf(field) + 1})`;
 const list = (words: string): string => `'{${words.trim().split(/\s+/)}}'::text[]`;
-const timeouts = list(timeoutNames.join(" "));
 
 const replaced = list(`now transaction_timestamp statement_timestamp clock_timestamp timeofday pg_sleep
   pg_sleep_for pg_sleep_until pg_postmaster_start_time pg_conf_load_time gen_random_uuid uuidv4 uuidv7 set_config
-  pg_backend_pid pg_cancel_backend pg_terminate_backend pg_blocking_pids`);
+  pg_backend_pid pg_cancel_backend pg_terminate_backend pg_blocking_pids inet_client_addr pg_get_expr`);
 const refusedFunctions = list(`array_shuffle array_sample pg_current_wal_lsn pg_current_wal_insert_lsn
   pg_current_wal_flush_lsn pg_xact_commit_timestamp pg_last_committed_xact pg_control_system pg_control_checkpoint
   pg_reload_conf`);
@@ -45,12 +55,13 @@ end $$;
 create function quorumlog_rewrite(sql text) returns text
   return case when sql collate "C" ~* '${notableSql}' then quorumlog_ask('rewrite', sql) else sql end;`;
 
-const clockKeywords = Object.entries({
+const clockTypes = {
   current_timestamp: "timestamptz",
   localtimestamp: "timestamp",
   current_time: "timetz",
   localtime: "time",
-}).map(
+};
+const clockKeywords = Object.entries(clockTypes).map(
   ([name, type]) => `
 create function "${name}"() returns ${type} stable return now()::${type};
 create function "${name}"(digits int) returns ${type} stable return "${type}"(now()::${type}, least(digits, 6));`,
@@ -64,7 +75,20 @@ create function now() returns timestamptz stable
   return timestamptz_in(textout(coalesce(nullif(current_setting('quorumlog.now', true), ''), quorumlog_cache_now())), 0, -1);
 create function transaction_timestamp() returns timestamptz stable return now();
 create function statement_timestamp() returns timestamptz stable return ${state("statement")}::timestamptz;
-create function clock_timestamp() returns timestamptz security definer return ${state("clock")}::timestamptz;
+-- Each reading is a microsecond later than the last, but none may reach into the next statement.
+create function clock_timestamp() returns timestamptz security definer language plpgsql as $$
+declare
+  clock text := ${state("clock")};
+  last text[] := string_to_array(current_setting('quorumlog.ticks', true), '|');
+  ticks int := case when last[1] = clock then least(last[2]::int + 1, ${statementGap - 1}) else 1 end;
+begin
+  perform real_set_config('quorumlog.ticks', clock || '|' || ticks, false);
+  return clock::timestamptz + ticks * interval '1 microsecond';
+end $$;
+-- The next transaction's time is published meanwhile, so this one must have read its own.
+create procedure quorumlog_pause(kind text) language plpgsql as $$ begin
+  perform quorumlog_ask('pause', kind) where now() is not null;
+end $$;
 create function pg_postmaster_start_time() returns timestamptz stable return ${state("start")}::timestamptz;
 create function pg_conf_load_time() returns timestamptz stable return pg_postmaster_start_time();
 create function timeofday() returns text return to_char(clock_timestamp(), 'Dy Mon DD HH24:MI:SS.US YYYY TZ');
@@ -78,6 +102,23 @@ create function pg_sleep_until(timestamptz) returns void strict language plpgsql
   as $$ begin perform pg_sleep(extract(epoch from $1) - extract(epoch from clock_timestamp())); end $$;
 create function pg_sleep_for(interval) returns void strict language plpgsql
   as $$ begin perform pg_sleep_until(clock_timestamp() + $1); end $$;`;
+
+const withKeywords = (expression: string): string =>
+  ["current_date", ...Object.keys(clockTypes)].reduce(
+    (sql, name) =>
+      `replace(replace(${sql}, '"${name}"()', '${name.toUpperCase()}'), '"${name}"(', '${name.toUpperCase()}(')`,
+    expression,
+  );
+
+/** Tools that compare schemas must see a default as it was written, and not as `rewrite` has changed it. */
+const columnDefaults = `
+create function pg_get_expr(pg_node_tree, oid, bool) returns text stable strict
+  return ${withKeywords("real_pg_get_expr($1, $2, $3)")};
+create function pg_get_expr(pg_node_tree, oid) returns text stable strict return pg_get_expr($1, $2, false);
+do $$ begin
+  execute 'create or replace view information_schema.columns as '
+    || replace(pg_get_viewdef('information_schema.columns'), 'real_pg_get_expr', 'pg_get_expr');
+end $$;`;
 
 const clockWords = "now|today|tomorrow|yesterday";
 const inputFunctions = ["timestamptz", "timestamp", "timetz", "time", "date"].map(
@@ -122,19 +163,24 @@ create procedure quorumlog_report_settings(is_hidden bool) language plpgsql as $
   raise info using errcode = '${callCode}', message = 'settings', hint = is_hidden::text,
     detail = concat_ws('|', ${observedSettings.map((name) => `current_setting('${storedName(name)}')`)});
 end $$;
-create function quorumlog_timeout(name text, missing_ok bool default false) returns text stable return (
-  select case ms when 0 then '0' else ms / size || unit end
-  from regexp_replace(current_setting('quorumlog.' || name), '([0-9])$', '\\1ms') as setting,
+create function quorumlog_setting(name text, missing_ok bool default false) returns text stable return (
+  select case
+    when tcp_default is not null then coalesce(nullif(ms / 1000, 0)::text, tcp_default)
+    when ms = 0 or name ~* '^(tcp|max)_' then ms::text
+    else ms / size || unit end
+  from jsonb_extract_path_text('${JSON.stringify(keepAliveDefaults)}', lower(name)) as tcp_default,
+    regexp_replace(current_setting('quorumlog.' || name), '([0-9])$',
+      case when tcp_default is null then '\\1ms' else '\\1s' end) as setting,
     int8(1000 * extract(epoch from setting::interval)) as ms,
     (values (1, 'ms'), (1000, 's'), (60000, 'min'), (3600000, 'h'), (86400000, 'd')) as units(size, unit)
   where ms % size = 0 order by size desc limit 1);
 create function set_config(text, text, bool) returns text language plpgsql as $$
 declare
-  is_timeout bool := lower($1) = any(${timeouts});
-  result text := real_set_config(case when is_timeout then 'quorumlog.' || $1 else $1 end, $2, $3);
+  is_redirected bool := lower($1) = any(${list(redirectedSettings.join(" "))});
+  result text := real_set_config(case when is_redirected then 'quorumlog.' || $1 else $1 end, $2, $3);
 begin
   if lower($1) = any(${list(observedSettings.join(" "))}) then call quorumlog_report_settings(false); end if;
-  if is_timeout then return quorumlog_timeout($1); end if;
+  if is_redirected then return quorumlog_setting($1); end if;
   return result;
 end $$;`;
 
@@ -168,14 +214,23 @@ end if; end $do$;`;
 const sessions = `
 create function quorumlog_sessions() returns table (real_pid int, pid int, backend_start timestamptz,
     xact_start timestamptz, query_start timestamptz, state_change timestamptz, waitstart timestamptz,
-    wait_event_type text, wait_event text, query text)
+    wait_event_type text, wait_event text, query text, client_addr inet)
   language sql as $$ select * from json_to_recordset(quorumlog_ask('sessions', '')::json)
     as (real_pid int, pid int, backend_start timestamptz, xact_start timestamptz, query_start timestamptz,
-    state_change timestamptz, waitstart timestamptz, wait_event_type text, wait_event text, query text) $$;
+    state_change timestamptz, waitstart timestamptz, wait_event_type text, wait_event text, query text, client_addr inet) $$;
 create function pg_backend_pid() returns int stable return ${state("session")}::int;
-create function pg_cancel_backend(int) returns bool return quorumlog_ask('cancel', $1::text)::bool;
+create function inet_client_addr() returns inet stable return nullif(${state("address")}, '')::inet;
+create function quorumlog_signal(verb text, target int) returns bool strict language plpgsql as $$ begin
+  if not (select rolsuper from pg_roles where rolname = current_user) and exists (
+    select from quorumlog_sessions() as session, pg_stat_get_activity(real_pid) as real, pg_roles as owner
+    where session.pid = target and owner.oid = usesysid
+      and (rolsuper or not (pg_has_role(usesysid, 'usage') or pg_has_role('pg_signal_backend', 'usage'))))
+  then raise insufficient_privilege using message = format('permission denied to %s process', verb); end if;
+  return quorumlog_ask(verb, target::text)::bool;
+end $$;
+create function pg_cancel_backend(int) returns bool return quorumlog_signal('cancel', $1);
 create function pg_terminate_backend(pid int, timeout int8 default 0) returns bool
-  return quorumlog_ask('terminate', pid::text)::bool;
+  return quorumlog_signal('terminate', pid);
 create function pg_blocking_pids(int) returns int[] strict return array(
   with sessions as (select * from quorumlog_sessions())
   select holder.pid from sessions as waiter, sessions as holder
@@ -240,4 +295,4 @@ set search_path = pg_catalog;
 set allow_system_table_mods = on;
 update pg_proc set proname = 'real_' || proname
   where proname = any(${replaced}) or oid = any('{age(timestamp),age(timestamptz)}'::regprocedure[]);
-${[calls, clocks, clockStrings, unloggedTables, timeoutSettings, randomValues, sessions, refusalsAndExtensions].join("\n")}`;
+${[calls, clocks, columnDefaults, clockStrings, unloggedTables, timeoutSettings, randomValues, sessions, refusalsAndExtensions].join("\n")}`;

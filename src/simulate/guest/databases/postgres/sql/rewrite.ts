@@ -1,6 +1,7 @@
 /** Redirects the syntax that reaches the real clock or its timers. Functions are replaced in `catalog.ts`. */
 import { Refusal } from "../protocol.ts";
-import { isTimeout, observedSettings, storedName } from "./timeouts.ts";
+import { pauseCall } from "./commands.ts";
+import { isRedirected, observedSettings, storedName } from "./timeouts.ts";
 import { mapString, splitStatements, type Token, tokenize, unquoteName } from "./tokens.ts";
 
 /** What the code of a function may do that its caller's statement does not show. */
@@ -8,8 +9,6 @@ export type Trait = "listens" | "catches-deadlock" | "catches-lock-timeout";
 
 export interface Rewritten {
   readonly sql: string;
-  /** The first word of each statement. */
-  readonly commands: readonly string[];
   /** Such as `$1`. */
   readonly hasPlaceholder: boolean;
   /** One of `observedSettings`. */
@@ -51,7 +50,7 @@ const refusals: readonly (readonly [pattern: RegExp, feature: string])[] = [
 
 /** Matches at least all SQL in which `rewrite` finds anything. The server applies it to dynamic SQL. */
 export const notableSql =
-  "current_(time|date)|localtime|_timeout|synchronous_commit|analy[sz]e|tablesample|\\m(listen|exception|execute|copy)\\M|create\\s+subscription";
+  "current_(time|date)|localtime|_timeout|tcp_keepalives|check_interval|max_connections|synchronous_commit|analy[sz]e|tablesample|\\m(listen|exception|execute|copy|commit|rollback)\\M|create\\s+subscription";
 
 /** @throws Refusal */
 export function rewrite(sql: string, level: Level = "query", traits: Set<Trait> = new Set()): Rewritten {
@@ -80,12 +79,14 @@ export function rewrite(sql: string, level: Level = "query", traits: Set<Trait> 
       const at: Neighbour = (offset) => words[i + offset] ?? "";
       const trait = level === "query" ? undefined : traitsByWord.get(token.text);
       if (trait !== undefined) traits.add(trait);
-      let text = clockReplacement(at) ?? timeoutReading(at) ?? verboseAnalyze(at, command) ?? token.text;
+      let text = clockReplacement(at) ?? settingReading(at) ?? verboseAnalyze(at, command) ?? token.text;
       const name = unquoteName(token.text).toLowerCase();
       if (observedSettings.includes(name) && isAssigned(at, outline)) {
         text = storedName(name);
         isSetting = true;
       } else if (isCode(at, command)) text = mapString(text, (code) => rewrite(code, "body", traits).sql);
+      else if (level === "body" && endsTransaction(at))
+        text = pauseCall(text === "commit" ? "inner commit" : "inner abort") + text;
       else if (level === "body" && executesString(at)) {
         text = "execute quorumlog_rewrite((select ";
         dynamicEnd = expressionEnd(words, i + 1);
@@ -97,9 +98,8 @@ export function rewrite(sql: string, level: Level = "query", traits: Set<Trait> 
     changesSetting ||= isSetting;
     isReportDue = level === "query" && changesSetting && neverWaits.test(command);
   }
-  const commands = statements.map(([first]) => first?.text ?? "");
   const hasPlaceholder = statements.some((tokens) => tokens.some(({ text }) => text === "$"));
-  return { sql: output + sql.slice(copied), commands, hasPlaceholder, changesSetting, traits };
+  return { sql: output + sql.slice(copied), hasPlaceholder, changesSetting, traits };
 }
 
 /** The text of a token, by its distance from the current one. Empty outside the statement. */
@@ -120,10 +120,17 @@ function verboseAnalyze(at: Neighbour, command: string): string | undefined {
   return startsStatement.test(at(-1)) && at(1) !== "(" ? "analyze verbose" : undefined;
 }
 
-function timeoutReading(at: Neighbour): string | undefined {
-  if (at(0) === "show" && at(-1) === "" && isTimeout(unquoteName(at(1))))
-    return `select quorumlog_timeout('${unquoteName(at(1))}') as`;
-  return at(0) === "current_setting" && isTimeout(at(2).slice(1, -1)) ? "quorumlog_timeout" : undefined;
+function settingReading(at: Neighbour): string | undefined {
+  const differs = (name: string): boolean => isRedirected(name) || name === "max_connections";
+  if (at(0) === "show" && at(-1) === "" && differs(unquoteName(at(1))))
+    return `select quorumlog_setting('${unquoteName(at(1))}') as`;
+  return at(0) === "current_setting" && differs(at(2).slice(1, -1)) ? "quorumlog_setting" : undefined;
+}
+
+/** COMMIT or ROLLBACK of PL/pgSQL, as opposed to a column of that name. */
+function endsTransaction(at: Neighbour): boolean {
+  const isLast = at(1) === "" || (at(1) === "and" && (at(2) === "chain" || at(3) === "chain"));
+  return (at(0) === "commit" || at(0) === "rollback") && startsStatement.test(at(-1)) && isLast;
 }
 
 /** A column may have the name of a timeout too. */
