@@ -7,8 +7,9 @@ import { anyVersion, isMetadataFault, type Znode } from "../io/metadata.ts";
 import { createParents } from "../io/parents.ts";
 import { LockFault, lockFaultOf } from "./fault.ts";
 import type { LockPorts } from "./lock-ports.ts";
-import { contenderPrefix, contendersBefore } from "./lock-znodes.ts";
+import { contenderPrefix, positionIn, type Queue } from "./lock-znodes.ts";
 import type { SessionLease } from "./session-lease.ts";
+import type { SharedQueues } from "./shared-queues.ts";
 import type { SharedWatches } from "./shared-watches.ts";
 
 const retryDelays = { min: 20 * millisecond, max: second };
@@ -16,6 +17,7 @@ const retryDelays = { min: 20 * millisecond, max: second };
 /** What the contenders of one client share. */
 export interface LockContext extends LockPorts {
   readonly lease: SessionLease;
+  readonly queues: SharedQueues;
   readonly watches: SharedWatches;
   /** The data of their znodes. It tells an operator who holds a lock. */
   readonly owner: Uint8Array;
@@ -167,9 +169,9 @@ export class Contender {
   /** Takes the lock, or waits until that may be possible. A stale list is safe: those ahead can only leave. */
   private *advance(place: Place, name: string): Task<void> {
     const { lease, watches } = this.context;
-    const before = contendersBefore(name, yield* this.children());
-    const previous = before.at(-1);
-    this.ahead = before.length;
+    const queue = yield* this.queue();
+    this.ahead = positionIn(queue, name);
+    const previous = queue[this.ahead - 1]?.name;
     // A deletion of the own znode fires its watch before a list can show it.
     if (place.token === undefined || !this.isKept(place)) return;
     this.backoff.reset();
@@ -190,7 +192,8 @@ export class Contender {
         // A creation whose response was lost has taken effect by now, or never will.
         const name =
           place.name ??
-          (yield* readCurrent(metadata, () => this.children())).find((one) => one.startsWith(place.prefix));
+          (yield* readCurrent(metadata, () => this.queue())).find((one) => one.name.startsWith(place.prefix))
+            ?.name;
         if (name !== undefined)
           yield* wait<void>((done) => metadata.remove(`${this.path}/${name}`, anyVersion, done));
         return;
@@ -203,8 +206,8 @@ export class Contender {
     }
   }
 
-  private children(): Task<readonly string[]> {
-    return wait((done) => this.context.metadata.children(this.path, done));
+  private queue(): Task<Queue> {
+    return wait((done) => this.context.queues.list(this.path, done));
   }
 
   private backOff(): Task<void> {

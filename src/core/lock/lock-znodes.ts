@@ -18,7 +18,7 @@ export function lockPath(name: string): string {
   const isReserved =
     path === "/" || parts[1] === "zookeeper" || parts.some((part) => contenderName.test(part));
   if (path.length <= pathLengthMax && isPath(path) && !isReserved) return path;
-  const allowed = `a name such as "billing", or a znode path outside /zookeeper, of up to ${pathLengthMax} characters. No part may end in "lock-" and ten digits`;
+  const allowed = `a name such as "billing", or a znode path outside /zookeeper, of up to ${pathLengthMax} characters, without control characters or emoji. No part may be empty, "." or "..", or end in "lock-" and ten digits`;
   const shown = JSON.stringify(name.slice(0, 80));
   throw new LockFault("bad-arguments", `the lock's name is ${shown}; allowed: ${allowed}`);
 }
@@ -26,18 +26,29 @@ export function lockPath(name: string): string {
 /** The name of a contender's znode, without its sequence number. */
 export const contenderPrefix = (id: string): string => `_c_${id}-lock-`;
 
+/** The contenders of a lock, in order. */
+export type Queue = readonly { readonly name: string; readonly sequence: number }[];
+
+const sequenceOf = (name: string): number => Number(name.slice(-sequenceDigits));
+
+/** Other children, such as nested locks, are ignored. */
+export function queueOf(children: readonly string[]): Queue {
+  return children
+    .filter((name) => contenderName.test(name))
+    .map((name) => ({ name, sequence: sequenceOf(name) }))
+    .sort((a, b) => a.sequence - b.sequence);
+}
+
 /**
- * The contenders before `own`, in order. Other children, such as nested locks, are ignored.
+ * The number of contenders before `own`.
  * @throws LockFault unavailable if the sequence numbers are exhausted.
  */
-export function contendersBefore(own: string, children: readonly string[]): string[] {
-  const sequenceOf = (name: string): number => Number(name.slice(-sequenceDigits));
-  if (!contenderName.test(own) || sequenceOf(own) > sequenceMax)
+export function positionIn(queue: Queue, own: string): number {
+  const ownSequence = sequenceOf(own);
+  if (!contenderName.test(own) || ownSequence > sequenceMax)
     throw new LockFault(
       "unavailable",
       "the lock has no sequence numbers left; delete its znode once it is empty",
     );
-  return children
-    .filter((name) => contenderName.test(name) && sequenceOf(name) < sequenceOf(own))
-    .sort((a, b) => sequenceOf(a) - sequenceOf(b));
+  return queue.findLastIndex(({ sequence }) => sequence < ownSequence) + 1;
 }

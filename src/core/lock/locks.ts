@@ -4,6 +4,7 @@ import { Contender, type ContenderEvents, type LockContext } from "./contender.t
 import { closedFault, type LockFault, lockFaultOf } from "./fault.ts";
 import type { LockPorts } from "./lock-ports.ts";
 import { SessionLease } from "./session-lease.ts";
+import { SharedQueues } from "./shared-queues.ts";
 import { SharedWatches } from "./shared-watches.ts";
 
 export interface LockEvents extends ContenderEvents {
@@ -31,6 +32,7 @@ export class Locks {
         renewed: () => this.each((contender) => contender.leaseRenewed()),
         lapsed: () => this.each((contender) => contender.leaseLapsed()),
       }),
+      queues: new SharedQueues(ports.metadata),
       watches: new SharedWatches(ports.metadata),
       owner: new TextEncoder().encode(client.owner),
       newId: () => `${client.id}-${++ids}`,

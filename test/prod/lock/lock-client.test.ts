@@ -49,6 +49,28 @@ describe("LockClient", function () {
     });
   });
 
+  it("lists a queue jointly for a burst of callers, not once for each @slow", async () => {
+    await using({}, async (client) => {
+      await client.acquire("burst");
+      const { metadata } = client;
+      const [children, get] = [metadata.children.bind(metadata), metadata.get.bind(metadata)];
+      let [lists, watches] = [0, 0];
+      metadata.children = (...args) => {
+        lists += 1;
+        children(...args);
+      };
+      // Each caller watches its own znode, and then the one before it.
+      await new Promise<void>((resolve) => {
+        metadata.get = (...args) => {
+          if (++watches === 2 * 300) resolve();
+          get(...args);
+        };
+        for (let n = 0; n < 300; n++) void failure(client.acquire("burst"));
+      });
+      expect(lists).to.be.within(1, 299);
+    });
+  });
+
   it("refuses bad names and options", async () => {
     for (const options of [{ zkServers: "host" }, { zkTimeoutMs: 0 }, { peers: "x" }, null])
       expect(() => new LockClient(options)).to.throw(LockFault);
