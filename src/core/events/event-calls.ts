@@ -3,6 +3,7 @@ import { LogError } from "../base/errors.ts";
 import { sha1 } from "../base/sha1.ts";
 import { type Call, forEachConcurrently, type Task, wait } from "../base/task.ts";
 import type { LogEntry } from "../commitlog/protocol.ts";
+import { refuseOpaque } from "../program/json-limits.ts";
 import { EventFault } from "./fault.ts";
 import {
   type AppendCommand,
@@ -94,12 +95,14 @@ export function newAppend(
 }
 
 /** Refuses the values that JSON would replace with `null` or `{}`. */
-function refuseLossy(this: unknown, _key: string, value: unknown): unknown {
+function refuseLossy(this: Record<string, unknown>, key: string, value: unknown): unknown {
   const isAbsent = value === undefined || typeof value === "function" || typeof value === "symbol";
   if ((isAbsent && Array.isArray(this)) || (typeof value === "number" && !Number.isFinite(value)))
     throw new TypeError(`${typeof value === "number" ? value : typeof value} would be stored as null`);
-  if (value instanceof Map || value instanceof Set) throw new TypeError("a Map or Set would be stored as {}");
-  return value;
+  // The replacer receives the result of `toJSON`.
+  if (value === null && Object.prototype.toString.call(this[key]) === "[object Date]")
+    throw new TypeError("an invalid Date would be stored as null");
+  return refuseOpaque(key, value);
 }
 
 /** Appends events, for one client. */

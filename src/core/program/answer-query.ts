@@ -1,6 +1,6 @@
 import { LogError } from "../base/errors.ts";
 import { answerBytesMax } from "../commitlog/limits.ts";
-import { whyNotStorable } from "./json-limits.ts";
+import { refuseOpaque, whyNotStorable } from "./json-limits.ts";
 import { encodeOutcome, Refusal } from "./json-outcome.ts";
 
 const decoder = new TextDecoder();
@@ -23,7 +23,7 @@ export function answerQuery(input: Uint8Array, answer: (query: unknown) => unkno
       ok.catch(() => undefined);
       throw new TypeError("answerQuery must not be async");
     }
-    encoded = encodeOutcome({ ok });
+    encoded = encodeOutcome({ ok }, refuseOpaque);
   } catch (cause) {
     // A query changes nothing, so the node continues.
     if (!(cause instanceof Refusal))

@@ -12,8 +12,11 @@ type EncodedOutcome = { readonly ok?: unknown } | { readonly refused: string };
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-export function encodeOutcome(payload: EncodedOutcome): Uint8Array {
-  return encoder.encode(JSON.stringify(payload));
+export function encodeOutcome(
+  payload: EncodedOutcome,
+  replacer?: (key: string, value: unknown) => unknown,
+): Uint8Array {
+  return encoder.encode(JSON.stringify(payload, replacer));
 }
 
 /** Whether an encoded outcome begins with `{"r`. A result begins with `{"o` or `{}`. */

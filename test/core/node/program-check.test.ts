@@ -27,6 +27,7 @@ class Unnamed extends Program<number, number> {
   answerQuery(input) {
     if (input === "refuse") throw new Refusal("no");
     if (input === "write") this.sums.set("all", 0);
+    if (input === "map") return { sums: new Map([["all", 1]]) };
     if (input === "async") return Promise.reject(new Error("late"));
     return input === "large" ? "x".repeat(1 << 20) : this.sums.get("all");
   }
@@ -166,6 +167,7 @@ describe("a query of a program", () => {
     expect(() => jsonOutcome(nodes.query(0, "refuse"))).to.throw(Refusal, "no");
     const codes = ["write", "async", "large", undefined].map((input) => nodes.query(0, input).code);
     expect(codes).to.deep.equal(["program-failed", "program-failed", "entry-too-large", "malformed-frame"]);
+    expect(nodes.query(0, "map").message).to.include("omit the content of this Map");
     expect(nodes.query(0, null, "other").code).to.equal("bad-configuration");
     expect(jsonOutcome(nodes.query(0, null))).to.equal(2);
   });

@@ -104,6 +104,7 @@ describe("EventClient", function () {
       ["a", [undefined], any],
       ["a", [1n], any],
       ["a", [{ n: Number.NaN }], any],
+      ...[new Map(), Promise.resolve(1), new Error("x"), /x/, new Date("x")].map((n) => ["a", [{ n }], any]),
       ["a", [1]],
       ["a", [1], { expectedVersion: "0" }],
       ["a", [1], { ...any, id: 1 }],
