@@ -62,7 +62,10 @@ export class ClientMachine {
       return new LogError("pending-full", `${pendingCallsMax} calls are pending`);
     }
     if (kind === "tail" && this.tailer.size >= tailsMax) {
-      return new LogError("pending-full", `${tailsMax} tails are open`);
+      return new LogError(
+        "pending-full",
+        `${tailsMax} tails are open, the limit of one client: share a tail, or use more clients`,
+      );
     }
     return undefined;
   }
