@@ -2466,7 +2466,7 @@ interface TestCluster<P extends Application = Application> {
   readonly brokerProxy: string;
   readonly directory: string;
   readonly servers: readonly string[];
-  leader(service: "log" | "metadata" | "brokers"): Promise<string>;
+  leader(service: "log" | "events" | "metadata" | "brokers"): Promise<string>;
   logNode(server?: string): QuorumServer<P>;
   stop(server: string): Promise<void>;
   crash(server: string): Promise<void>;

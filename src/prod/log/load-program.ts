@@ -5,6 +5,11 @@ import type { Application } from "../../core/commitlog/application.ts";
 import { EventStore } from "../../core/events/event-store.ts";
 import { eventsProgram } from "../../core/events/format.ts";
 
+export function isApplication(program: unknown): program is Application {
+  const methods = ["apply", "snapshot", "restore"] as const;
+  return methods.every((method) => typeof (program as Application | undefined)?.[method] === "function");
+}
+
 /**
  * Creates the program that `--program` names: `events`, or a module whose default export is the program's class.
  * @throws LogError bad-configuration.
@@ -17,8 +22,7 @@ export async function loadProgram(name: string): Promise<Application> {
     // A compiler that emits CommonJS nests the default export.
     const Class = exported?.default ?? exported;
     const program = typeof Class === "function" ? new Class() : undefined;
-    if (["apply", "snapshot", "restore"].every((method) => typeof program?.[method] === "function"))
-      return program;
+    if (isApplication(program)) return program;
   } catch (cause) {
     const text = `cannot load the program ${file}: ${String(cause)}\nSpecify ${eventsProgram}, or the file of a module.`;
     throw new LogError("bad-configuration", text, { cause });

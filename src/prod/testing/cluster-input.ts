@@ -3,6 +3,7 @@ import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import { EventStore } from "../../core/events/event-store.ts";
 import { checkedObject, checkKeys } from "../client/client-input.ts";
+import { isApplication } from "../log/load-program.ts";
 import type { TestClusterOptions, TestService } from "./start-cluster.ts";
 
 export interface ClusterPlan {
@@ -11,6 +12,8 @@ export interface ClusterPlan {
   readonly nodes: number;
   readonly application: (() => Application) | undefined;
   readonly logLevel: string;
+  /** That of the log nodes. By default, an exception in the test's own program is not hidden. */
+  readonly nodeLogLevel: string;
 }
 
 const included: { readonly [service in TestService]: readonly TestService[] } = {
@@ -23,13 +26,28 @@ const included: { readonly [service in TestService]: readonly TestService[] } = 
 };
 
 function wrong(what: string, value: unknown, allowed: string): LogError {
-  return new LogError("bad-configuration", `${what} is ${inspect(value)}; allowed: ${allowed}`);
+  return new LogError("bad-configuration", `${what} is ${inspect(value, { depth: 0 })}; allowed: ${allowed}`);
 }
 
 /** @throws LogError bad-configuration. */
 export function checkedChoice<T>(what: string, value: T, choices: readonly T[]): T {
   if (choices.includes(value)) return value;
   throw wrong(what, value, choices.join(", "));
+}
+
+/** A node replays its log into its program, so one that was used before would execute commands twice. */
+const usedPrograms = new WeakSet<Application>();
+
+/** @throws LogError bad-configuration. */
+function checkedProgram(program: unknown): Application {
+  if (!isApplication(program)) throw wrong("the result of application", program, "an instance of a program");
+  if (usedPrograms.has(program))
+    throw new LogError(
+      "bad-configuration",
+      "application returned the same program twice: create a new one in each call, as in () => new Store()",
+    );
+  usedPrograms.add(program);
+  return program;
 }
 
 /** @throws LogError bad-configuration. */
@@ -53,7 +71,10 @@ export function checkedClusterOptions(options: TestClusterOptions): ClusterPlan 
   return {
     services: new Set(services.flatMap((service: TestService) => [service, ...included[service]])),
     nodes: checkedChoice("nodes", nodes, [1, 3]),
-    application: services.includes("events") ? () => new EventStore() : application,
+    application: services.includes("events")
+      ? () => new EventStore()
+      : application && (() => checkedProgram(application())),
     logLevel: checkedChoice("logLevel", logLevel, ["silent", "error", "warn", "info", "debug"]),
+    nodeLogLevel: options.logLevel ?? (application === undefined ? logLevel : "error"),
   };
 }

@@ -29,9 +29,11 @@ import { type PortBlock, reservePorts } from "./port-block.ts";
 import { ServerSlot } from "./server-slot.ts";
 import type { TestCluster, TestService } from "./start-cluster.ts";
 
-const raftRoles = { log: "log", metadata: "metadata", brokers: "broker" } as const;
+const raftRoles = { log: "log", events: "log", metadata: "metadata", brokers: "broker" } as const;
 /** It has no rival, and would otherwise wait for half a second at each start. */
 const soleVoterTiming = { heartBeatTimeIntervalMs: 25, electionTimeoutMsMin: 50, electionTimeoutMsMax: 50 };
+/** All clients of a test have the same address. */
+const noLimitPerAddress = { maxClientCnxns: 0 };
 const waitMsMax = 30_000;
 const pollMs = 10;
 
@@ -98,11 +100,16 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
 
   /** Also waits until each member of a new group votes, so that the test can stop any of them. */
   private async startServers(servers: readonly LocalServer[]): Promise<void> {
-    const { application, nodes } = this.plan;
+    const { application, nodes, logLevel, nodeLogLevel } = this.plan;
     const slots = servers.map((server) => {
-      const logger = this.logger.child({ server: server.name });
+      const level = server.role === "log" ? nodeLogLevel : logLevel;
+      const logger = this.logger.child({ server: server.name }, { level });
       const isSoleVoter = nodes === 1 && Object.values<Role>(raftRoles).includes(server.role);
-      const settings = { ...server.settings, ...(isSoleVoter && soleVoterTiming) };
+      const settings = {
+        ...server.settings,
+        ...(isSoleVoter && soleVoterTiming),
+        ...(server.role === "metadata" && noLimitPerAddress),
+      };
       return new ServerSlot({ ...server, settings }, { directory: this.directory, application, logger });
     });
     this.slots.push(...slots);
@@ -157,7 +164,7 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
   }
 
   async leader(service: keyof typeof raftRoles): Promise<string> {
-    this.require(checkedChoice("the service", service, ["log", "metadata", "brokers"]));
+    this.require(checkedChoice("the service", service, ["log", "events", "metadata", "brokers"]));
     const members = this.withRole(raftRoles[service]);
     return await this.until(`${service} has no leader`, members, () => {
       const leader = members.find(({ status }) => status?.role === "leader");

@@ -17,9 +17,9 @@ export interface TestClusterOptions<P extends Application = Application> {
   readonly services?: readonly TestService[];
   /** The number of log nodes, metadata servers, write proxies and brokers. There are always three bookies. Default: 1. */
   readonly nodes?: 1 | 3;
-  /** Creates the program of a log node, each time that one starts. */
+  /** Creates a new program for a log node, each time that one starts. */
   readonly application?: () => P;
-  /** The servers log to standard error at this level. Default: `silent`. */
+  /** The servers log to standard error at this level. Default: `silent`, but `error` for the nodes that run `application`. */
   readonly logLevel?: "silent" | "error" | "warn" | "info" | "debug";
 }
 
@@ -45,7 +45,7 @@ export interface TestCluster<P extends Application = Application> {
   /** The names of all servers, running or not, such as `log-n0`. */
   readonly servers: readonly string[];
   /** Waits until a majority of the service's servers follow one leader, for at most 30 s. @returns its name. */
-  leader(service: "log" | "metadata" | "brokers"): Promise<string>;
+  leader(service: "log" | "events" | "metadata" | "brokers"): Promise<string>;
   /** A running log node, by default any, for `propose` and `query`. A restart replaces the object. */
   logNode(server?: string): QuorumServer<P>;
   /** Stops a server gracefully, as SIGTERM does. */

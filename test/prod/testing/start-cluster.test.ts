@@ -2,7 +2,7 @@ import { createHook } from "node:async_hooks";
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
-import { LogClient, QueueClient, StreamClient } from "#prod/index";
+import { LockClient, LogClient, QueueClient, StreamClient } from "#prod/index";
 import { isFree, occupy } from "#prod/local/ports";
 import { Program } from "#prod/server-exports";
 import { reservePorts } from "#prod/testing/port-block";
@@ -103,6 +103,51 @@ describe("startCluster", function () {
       const error = await failureOf(startCluster(options));
       expect(error.code).to.equal("bad-configuration");
       expect(error.message).to.match(message);
+    }
+  });
+
+  check("refuses anything but a new program from application @slow", async () => {
+    const shared = new Counter();
+    for (const [application, message] of [
+      [() => void new Counter(), /the result of application is undefined/],
+      [() => Counter, /the result of application is \[class Counter/],
+      [async () => new Counter(), /the result of application is Promise/],
+      [() => shared, /the same program twice/],
+    ])
+      expect((await failureOf(startCluster({ nodes: 3, application }))).message).to.match(message);
+  });
+
+  check("logs an exception in the program by default, and nothing else @slow", async () => {
+    const execute = () => expect.fail("a bug in execute");
+    const { write } = process.stderr;
+    const lines: string[] = [];
+    process.stderr.write = (line) => lines.push(line) > 0;
+    try {
+      await using cluster = await startCluster({
+        application: () => Object.assign(new Counter(), { execute }),
+      });
+      const [group] = cluster.logNode().node.groups.values();
+      void failureOf(cluster.logNode().propose(1));
+      while (group.status().standing !== "failed") await pause(10);
+    } finally {
+      process.stderr.write = write;
+    }
+    expect(lines).to.have.length(1);
+    expect(lines[0]).to.include("a bug in execute");
+  });
+
+  check("admits more metadata clients from one address than a production server does @slow", async () => {
+    await using cluster = await startCluster({ services: ["metadata", "events"] });
+    expect(await cluster.leader("events")).to.equal("log-n0");
+    const clients: LockClient[] = [];
+    try {
+      while (clients.length < 65) {
+        const batch = Array.from({ length: 13 }, () => new LockClient({ zkServers: cluster.metadata }));
+        clients.push(...batch);
+        await Promise.all(batch.map((client, at) => client.acquire(`/lock${clients.length + at}`)));
+      }
+    } finally {
+      await Promise.all(clients.map((client) => client.close()));
     }
   });
 
