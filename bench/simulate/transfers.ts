@@ -51,7 +51,7 @@ export async function transfersBugSeconds(bug: "lost update" | "repeated payment
   const [diffs, report] =
     bug === "lost update"
       ? [0, /total stays the same.*needs no random fault/s]
-      : [1, /db commits, and.*faults to 1 /s];
+      : [1, /took effect 2 times.*faults to 1 /s];
   const begun = performance.now();
   const output = await runTransfers(diffs, 20);
   if (!report.test(output)) throw new Error(`the ${bug} was not found and shrunk:\n${output}`);

@@ -4,7 +4,8 @@ import { simulate } from "quorumlog/simulate";
 test("keeps the notes that it acknowledged", () =>
   simulate({
     hosts: { notes: "./server.js" },
-    faults: { crashNode: "3s", powerLoss: "5s" },
+    faults: "mixed",
+    setup() {},
     async client(sim) {
       const url = (id) => `http://notes:8080/${id}`;
       const history = sim.history();

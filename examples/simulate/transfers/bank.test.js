@@ -5,8 +5,9 @@ test("moves money exactly once", () =>
   simulate({
     hosts: { bank: "./bank.js", db: postgres({ schema: "./schema.sql" }) },
     env: { DATABASE_URL: "postgres://bank:secret@db/bank" },
-    faults: { crashNode: "4s", "postgres.resetAfterCommit": 0.05 },
+    faults: "mixed",
     seconds: 5,
+    setup() {},
     async client(sim) {
       const history = sim.history();
       await sim.clients(2, async ({ id, client }) => {

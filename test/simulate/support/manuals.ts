@@ -10,11 +10,11 @@ export function codeBlocks(file: string, language: string): string[] {
 
 /** Each line that a manual shows must be in the output. */
 export function expectExcerpt(output: string, shown: string): void {
-  // Times and counts differ between versions of Node.js.
+  // Times, counts and the order of columns differ between versions of Node.js.
   const normalized = (text) =>
     text
       .replace(/[\d.]+/g, "0")
       .replace(/ +/g, " ")
       .trim();
-  for (const part of shown.split(/[\n…]/)) expect(normalized(output), output).to.include(normalized(part));
+  for (const part of shown.split(/[\n…│]/)) expect(normalized(output), output).to.include(normalized(part));
 }
