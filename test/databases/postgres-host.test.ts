@@ -190,7 +190,7 @@ describe("a PostgreSQL host @slow", function () {
         const [session] = [await connect(), await connect()];
         await session("select one_step(), reads(); do 'begin update t set n = 2; end'");
         await sim.query("db", "do 'begin perform one_step(); perform one_step(); end'");
-        await sim.clients(1, ({ n }) => session(`call outer_one(${sim.seed + n})`));
+        await sim.clients(1, ({ n }) => session(`select 1; call outer_one(${sim.seed + n})`));
       },
     });
     expect(warnings).to.have.length(1);

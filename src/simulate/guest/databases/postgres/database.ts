@@ -5,7 +5,7 @@ import type { CrashKind } from "../../../../sim/engine/machines.ts";
 import type { Site } from "../../../../sim/world/decisions.ts";
 import { epoch } from "../../../../sim/world/world.ts";
 import type { Guest } from "../../guest.ts";
-import type { DatabaseFault, HostPlan, Query, QueryResult, Statement } from "../../protocol.ts";
+import type { DatabaseFault, HostPlan, Query, QueryResult } from "../../protocol.ts";
 import type { RunState } from "../../run/run-state.ts";
 import { type Database, type DatabaseImage, DatabaseSetupError, type WaitListener } from "../database.ts";
 import { digestOf } from "./digest.ts";
@@ -101,7 +101,7 @@ class PostgresHost implements Database {
     const listener = new Listener(guest, this.link, this.plan, {
       occurs: (fault, caller) => this.occurs(fault, caller),
       connects: (name) => name === (this.plan.database ?? "postgres") || this.otherDatabases.add(name),
-      uninterrupted: (code, statement) => this.warnOfUninterrupted(code, statement),
+      uninterrupted: (caller, sql, code) => this.warnOfUninterrupted(caller, sql, code),
     });
     this.listener = listener;
     listener.isStarting = true;
@@ -144,13 +144,13 @@ class PostgresHost implements Database {
     return result;
   }
 
-  private warnOfUninterrupted(code: string, { host, text }: Statement): void {
+  private warnOfUninterrupted(caller: string, sql: string, code: string): void {
     if (this.run.isInSetup) return;
-    const line = text.replace(/\s+/g, " ");
+    const line = sql.replace(/\s+/g, " ");
     const shown = line.length > statementCharsMax ? `${line.slice(0, statementCharsMax)}…` : line;
     this.run.timeline.warn(
       `${this.host.name} ${code}`,
-      `${host} sent ${JSON.stringify(shown)} to ${this.host.name}. Other sessions do not interleave between the statements of ${code} unless one waits, so races between them are untested.`,
+      `${caller} sent ${JSON.stringify(shown)} to ${this.host.name}. Other sessions do not interleave between the statements of ${code} unless one waits, so races between them are untested.`,
     );
   }
 

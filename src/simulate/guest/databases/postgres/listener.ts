@@ -19,7 +19,7 @@ export interface ListenerPorts {
   /** Decides whether a fault hits a connection of this host. */
   occurs(fault: DatabaseFault, caller: string): boolean;
   connects(database: string): void;
-  uninterrupted(code: string, statement: Statement): void;
+  uninterrupted(caller: string, sql: string, code: string): void;
 }
 
 /** One start of the simulated host. It joins simulated connections to sessions of the real server. */
@@ -104,8 +104,7 @@ export class Listener {
       if (effect.type === "closed") this.sessions.delete(session);
       if (effect.type === "statement") statement = log.begin(effect.text, effect.parameters);
       else if (effect.type === "connects") ports.connects(effect.database);
-      else if (effect.type === "uninterrupted" && statement !== undefined)
-        ports.uninterrupted(effect.code, statement);
+      else if (effect.type === "uninterrupted") ports.uninterrupted(log.host, effect.sql, effect.code);
       else if (effect.type === "waits" && statement !== undefined)
         log.waits(statement, link.connectionNames(effect.blockers));
       else if (effect.type === "result" && statement !== undefined)

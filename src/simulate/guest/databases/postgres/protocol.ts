@@ -29,8 +29,7 @@ export interface Instant {
 
 export type SessionEvent = {
   readonly session: SessionId;
-} & /** `address` is that of a client on the network. */
-(
+} /** `address` is that of a client on the network. */ & (
   | {
       readonly type: "open";
       readonly startup: Startup;
@@ -59,8 +58,8 @@ export type Effect =
   | { readonly type: "timer"; readonly at: Micros }
   | { readonly type: "connects"; readonly database: string }
   | { readonly type: "keep-alive"; readonly options: KeepAlive }
-  /** The latest statement runs `code`, whose statements do not interleave with other sessions. */
-  | { readonly type: "uninterrupted"; readonly code: string }
+  /** The statement `sql` runs `code`, whose statements do not interleave with other sessions. */
+  | { readonly type: "uninterrupted"; readonly code: string; readonly sql: string }
   | { readonly type: "closed" }
   | { readonly type: "statement"; readonly text: string; readonly parameters: readonly unknown[] }
   | { readonly type: "waits"; readonly blockers: readonly SessionId[] }

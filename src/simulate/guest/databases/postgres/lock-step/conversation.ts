@@ -10,7 +10,13 @@ import {
 import { type Effect, type Instant, Refusal, type SessionId } from "../protocol.ts";
 import type { Backend } from "../server/backend.ts";
 import { callCode } from "../sql/catalog.ts";
-import { endsTransaction, exceedsPauses, type Pause } from "../sql/commands.ts";
+import {
+  type Command,
+  describeCommands,
+  endsTransaction,
+  exceedsPauses,
+  type Pause,
+} from "../sql/commands.ts";
 import type { Trait } from "../sql/rewrite.ts";
 import { findSteps, type Routines } from "../sql/routines.ts";
 import { keepAliveOf, observedSettings, storedName } from "../sql/timeouts.ts";
@@ -108,13 +114,18 @@ export class Conversation {
   }
 
   /** What the current request runs without a pause, although it has several statements. */
-  findUninterrupted(): string | undefined {
+  findUninterrupted(): Effect | undefined {
     const { statement, executes } = this.request;
     if (statement === undefined || executes !== true) return undefined;
-    if (exceedsPauses(statement.commands)) return "a long query";
-    for (const { routine } of statement.commands) {
-      const found = routine && routine.name === undefined && findSteps(routine, this.context.routines);
-      if (found) return found === "DO" ? "a DO block" : `${found}()`;
+    const { text, commands } = statement;
+    if (exceedsPauses(commands)) return { type: "uninterrupted", code: "a long query", sql: text };
+    const codeOf = ({ routine }: Command): string | undefined => findSteps(routine, this.context.routines);
+    if (!commands.some(codeOf)) return undefined;
+    // Those commands are of the rewritten text.
+    for (const command of describeCommands(text)) {
+      const code = codeOf(command);
+      if (code !== undefined)
+        return { type: "uninterrupted", code, sql: text.slice(command.start, command.end) };
     }
     return undefined;
   }

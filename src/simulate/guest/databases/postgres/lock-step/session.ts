@@ -211,10 +211,10 @@ export class Session {
   }
 
   private warnIfUninterrupted(): void {
-    const code = this.address === undefined ? undefined : this.conversation.findUninterrupted();
-    if (code === undefined) return;
+    const warning = this.address === undefined ? undefined : this.conversation.findUninterrupted();
+    if (warning === undefined) return;
     if ([...this.context.sessions.values()].some((other) => other !== this && other.address !== undefined))
-      this.emit({ type: "uninterrupted", code });
+      this.emit(warning);
   }
 
   /** @param hasReacted false while the backend is still in a wait that it is about to leave. */

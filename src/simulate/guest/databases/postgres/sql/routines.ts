@@ -30,13 +30,14 @@ export function describeRoutine(words: readonly string[]): Routine | undefined {
   return { name, hasSteps: steps > (code.includes("loop") ? 0 : 1), calls: callsIn(code) };
 }
 
-/** @returns the name of a routine with several steps that `caller` reaches, or `DO` if it has them itself. */
-export function findSteps(caller: Routine, routines: Routines): string | undefined {
-  if (caller.hasSteps) return "DO";
+/** @returns the code with several steps that a statement runs, such as `transfer()`. */
+export function findSteps(caller: Routine | undefined, routines: Routines): string | undefined {
+  if (caller === undefined || caller.name !== undefined) return undefined;
+  if (caller.hasSteps) return "a DO block";
   const reached = new Set(caller.calls);
   for (const name of reached) {
     const routine = routines.get(name);
-    if (routine?.hasSteps) return name;
+    if (routine?.hasSteps) return `${name}()`;
     for (const callee of routine?.calls ?? []) reached.add(callee);
   }
   return undefined;
