@@ -21,7 +21,7 @@ export async function loadProgram(name: string): Promise<Application> {
     const { default: exported } = await import(pathToFileURL(file).href);
     // A compiler that emits CommonJS nests the default export.
     const Class = exported?.default ?? exported;
-    const program = typeof Class === "function" ? new Class() : undefined;
+    const program = Class?.prototype === undefined ? undefined : new Class();
     if (isApplication(program)) return program;
   } catch (cause) {
     const text = `cannot load the program ${file}: ${String(cause)}\nSpecify ${eventsProgram}, or the file of a module.`;
