@@ -29,7 +29,9 @@ export interface Causes {
 export function causesOf(steps: readonly Step[], spans: Spans, keys: readonly string[]): Causes {
   const remarks = new Map<Step, string>();
   const followed = keys.flatMap((key) => (key === "" ? [] : follow(key, steps, spans, remarks)));
-  const races = followed.length > 0 ? [] : raceAmong(steps, steps, spans);
+  // A number may be an amount rather than an id.
+  const isExplained = followed.length > 0 && keys.some((key) => /\D/.test(key));
+  const races = isExplained ? [] : raceAmong(steps, steps, spans);
   const stalls = steps
     .filter(({ delayed }) => delayed !== undefined)
     .slice(-stallsMax)

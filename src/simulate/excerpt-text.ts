@@ -12,25 +12,21 @@ const lineCharsMax = 140;
 const margin = " ".repeat(timeHead(0).length + 2);
 const columnsChars = 118 - margin.length;
 
-export interface Line {
-  readonly step: Step;
-  /** The repetitions of the step that this line stands for. */
-  readonly repeats: Step[];
-}
-
 /** Where the steps of a span are drawn. */
 interface Place {
   readonly columns: Columns;
   readonly column: number;
 }
 
+/** @param shown the steps to print, each with the repetitions that its line stands for. */
 export function drawn(
-  lines: readonly Line[],
-  shown: ReadonlySet<Step>,
+  steps: readonly Step[],
+  shown: ReadonlyMap<Step, readonly Step[]>,
   spans: Spans,
   causes: Causes,
 ): string[] {
-  const places = placesOf(shown, spans, causes.steps);
+  const folded = new Set([...shown.values()].flat());
+  const places = placesOf(new Set(shown.keys()), spans, causes.steps);
   const text: string[] = [];
   let current: Columns | undefined;
   const addCell = (at: Micros, { columns, column }: Place, cell: string): void => {
@@ -47,9 +43,10 @@ export function drawn(
     due = due.filter(({ at }) => at > until);
   };
   let omitted = 0;
-  for (const { step, repeats } of lines) {
-    if (!shown.has(step)) {
-      omitted += 1 + repeats.length;
+  for (const step of steps) {
+    const repeats = shown.get(step);
+    if (repeats === undefined) {
+      if (!folded.has(step)) omitted += 1;
       continue;
     }
     addResults(step.at);

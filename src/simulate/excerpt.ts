@@ -1,6 +1,6 @@
 /** Reduces the steps of a run to about one screen. */
 import { causesOf } from "./causes.ts";
-import { drawn, type Line } from "./excerpt-text.ts";
+import { drawn } from "./excerpt-text.ts";
 import { type Span, Spans } from "./spans.ts";
 import type { Step } from "./steps.ts";
 
@@ -14,13 +14,21 @@ const overlapsMax = 5;
 /** Of a longer transaction, the start and the end are shown. */
 const statementsMax = 8;
 
+interface Line {
+  readonly step: Step;
+  /** The repetitions of the step that this line stands for. */
+  readonly repeats: Step[];
+}
+
 /** @param keys the ids that the failure names. */
 export function excerpt(steps: readonly Step[], keys: readonly string[] = []): string[] {
   const spans = new Spans(steps);
   const causes = causesOf(steps, spans, keys);
   const whole = [...causes.steps].flatMap((step) => spans.of(step)?.steps ?? step);
   const lines = collapsed(steps, new Set(whole), spans.concurrentSteps(steps));
-  return drawn(lines, selected(lines, spans, causes.steps), spans, causes);
+  const shown = selected(lines, spans, causes.steps);
+  const printed = lines.filter(({ step }) => shown.has(step));
+  return drawn(steps, new Map(printed.map(({ step, repeats }) => [step, repeats])), spans, causes);
 }
 
 /** Between two important steps, keeps the first and the last of the steps that repeat each other. */

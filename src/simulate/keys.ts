@@ -4,19 +4,19 @@ import { isMap, isProxy, isSet } from "node:util/types";
 const keysMax = 4;
 const keyCharsMax = 200;
 const valuesMax = 200;
-/** Other numbers are usually amounts. */
-const idProperty = /^(id|key)s?$|_(id|key)s?$|[a-z](Id|ID|Key)s?$/;
+/** An element of a list, or a property named like an id. Other numbers are usually amounts. */
+const idProperty = /^\d+$|^(id|key)s?$|_(id|key)s?$|[a-z](Id|ID|Key)s?$/;
 
-/** The strings in `details` and the numbers that it calls ids, then the ids in `text`. It runs no getter. */
+/** The strings in `details` and the numbers that look like ids, then the ids in `text`. It runs no getter. */
 export function namedKeys(text: string, details?: unknown): string[] {
   const keys: string[] = [];
-  const values: [value: unknown, isId: boolean][] = [[details, false]];
+  const values: [value: unknown, isId: boolean][] = [[details, true]];
   for (const [value, isId] of values) {
     if (typeof value === "string") keys.push(...(/\s/.test(value) ? idsIn(value) : [value]));
     else if (isId && (typeof value === "number" || typeof value === "bigint")) keys.push(String(value));
     else if (typeof value === "object" && value !== null && !isProxy(value))
       for (const [name, member] of membersOf(value).slice(0, valuesMax - values.length))
-        values.push([member, /^\d+$/.test(name) ? isId : idProperty.test(name)]);
+        values.push([member, idProperty.test(name)]);
   }
   const usable = [...keys, ...idsIn(text)].filter((key) => key !== "" && key.length <= keyCharsMax);
   return [...new Set(usable)].slice(0, keysMax);

@@ -71,6 +71,16 @@ describe("the causes in a report of simulate", () => {
     );
   });
 
+  it("counts each omitted event at its own time", () => {
+    const letters = (n) => String(n).replace(/\d/g, (digit) => "abcdefghij"[digit]);
+    const line = (ms, text) => ({ kind: "log", at: ms * 1e3, host: "app", stream: "stdout", text });
+    const events = times(200, (n) => [line(n, letters(n)), line(n + 0.5, `tick ${n}`)]);
+    const [, omitted, ms] = /^ +… (\d+) events\n +0\.(\d+) s/.exec(
+      text([...events, line(100.2, "id9")], ["id9"]),
+    );
+    expect(Number(omitted)).to.equal(2 * Number(ms));
+  });
+
   it("takes the ids of an assertion from its strings, its id properties and its name", () => {
     const details = {
       missing: new Set(["a"]),
@@ -81,6 +91,7 @@ describe("the causes in a report of simulate", () => {
       why: "order o1 has 2 receipts",
     };
     expect(namedKeys("no receipt for id9", details)).to.have.members(["a", "7", "o1", "id9"]);
+    expect(namedKeys("it holds", { lost: [3, 4], sum: 5 })).to.deep.equal(["3", "4"]);
     const cyclic = { self: {} };
     cyclic.self = cyclic;
     expect(namedKeys("it holds", cyclic)).to.deep.equal([]);

@@ -94,8 +94,11 @@ export class RequestFaults {
     if (time <= 0) return 0;
     run.world.count("stallRequest");
     const stall = { until: run.now + time, connection: run.timeline.connectionAt(host, port, from) };
-    const replies = `replies from ${from}${stall.connection === undefined ? "" : ` to ${stall.connection}`}`;
-    run.timeline.note(host, `stalls a request until ${seconds(stall.until)}: ${replies} are delayed`, {
+    const delay =
+      stall.connection === undefined
+        ? `a reply from ${from} is delayed`
+        : `replies from ${from} to ${stall.connection} are delayed`;
+    run.timeline.note(host, `stalls a request until ${seconds(stall.until)}: ${delay}`, {
       fault: "stallRequest",
       stall,
     });
