@@ -16,7 +16,7 @@ export function mixedFaults(
       partition: "5s",
       pause: "5s",
     }),
-    ...(exposed.some(({ database }) => database === undefined) && { stallRequest: "1s" }),
+    ...(exposed.some(({ database }) => database === undefined) && { stallRequest: "350ms" }),
     ...(hasPostgres && { "postgres.resetAfterCommit": 0.03 }),
   };
 }

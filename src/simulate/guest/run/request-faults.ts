@@ -42,7 +42,7 @@ export class RequestFaults {
           within(faults, { stream: `stallRequest.${name}`, key: n }, { low, high });
         // A short stall reorders requests, and a long one outlasts leases and timeouts.
         const time =
-          draw("isLong", 0, 1) === 0 ? draw("for", second / 10, second) : draw("for", second, stallMax);
+          draw("isLong", 0, 4) > 0 ? draw("for", second / 20, second / 2) : draw("for", second, stallMax);
         return `${draw("skips", 0, repliesMax - 1)} ${time}`;
       },
       (value) => {
