@@ -12,6 +12,7 @@ import { type Ask, runInChild } from "./pool.ts";
 import { remedyFor } from "./remedies.ts";
 import { handlerHint } from "./stand-in-hints.ts";
 import { isFrame } from "./text.ts";
+import { unawaitedHostHint } from "./untested.ts";
 
 /**
  * Besides the kinds of `Failure`:
@@ -94,7 +95,9 @@ function interpret({ plan, turnMsMax }: Config, parameters: Parameters, reply: R
     return { parameters, outcome: reply.outcome, problem: { ...failure, hint: handlerHint } };
   const isOfFunction = failure?.kind === "client" && (plan.client.source ?? plan.setup?.source) !== undefined;
   const remedy = failure?.feature === undefined ? undefined : remedyFor(failure.feature);
-  const hint = isOfFunction ? closureHint(`${failure.message}\n${failure.detail}`) : remedy;
+  const hint =
+    (isOfFunction ? closureHint(`${failure.message}\n${failure.detail}`) : remedy) ??
+    unawaitedHostHint(plan, reply.outcome);
   return { parameters, outcome: reply.outcome, problem: failure && { ...failure, hint } };
 }
 

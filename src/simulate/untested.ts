@@ -31,6 +31,23 @@ export function slowStartHint(plan: Plan, { coverage, faults }: RunOutcome): str
   return `${late.name} ${when}: it starts slowly, or the faults kept it from starting. ${addSetup}`;
 }
 
+/** Explains a setup that could not connect because a host was taken for a worker. */
+export function unawaitedHostHint(plan: Plan, outcome: RunOutcome): string | undefined {
+  const { coverage, failure, faultsBeganAt, timeline } = outcome;
+  if (plan.setup === undefined || faultsBeganAt > 0 || failure?.kind !== "client") return undefined;
+  const notes = timeline.flatMap((event) =>
+    event.kind === "note" && event.host === failure.host ? [event.text] : [],
+  );
+  const late = plan.hosts.find(
+    ({ name }) =>
+      !coverage.listenedAt.has(name) && notes.some((text) => text.startsWith(`cannot connect to ${name}:`)),
+  );
+  return (
+    late &&
+    `The setup began without ${late.name}, which did not listen within a minute in a trial start. To wait longer, use \`sim.retry\`.`
+  );
+}
+
 /** Collects the passing runs of a sweep. */
 export class Untested {
   private readonly plan: Plan;
@@ -38,6 +55,8 @@ export class Untested {
   private readonly diskUsers = new Set<string>();
   /** That of the lowest seed, so that it does not depend on the order in which runs end. */
   private firstHint: readonly [seed: number, text: string] | undefined;
+  /** By host: the number of seeds, and how it exited in the lowest. */
+  private readonly failing = new Map<string, { seeds: number; seed: number; how: string }>();
   private seeds = 0;
   private seedsWithFewOperations = 0;
   private seedsWithoutFaults = 0;
@@ -57,6 +76,10 @@ export class Untested {
     this.hadFaults ||= decisions.some(({ kind }) => kind !== splitSegment);
     for (const kind of [...Object.keys(faults), ...coverage.injected]) this.injected.add(kind);
     for (const host of coverage.diskWriters) this.diskUsers.add(host);
+    for (const [host, how] of coverage.failing) {
+      const known = this.failing.get(host) ?? { seeds: 0, seed, how };
+      this.failing.set(host, { ...(seed < known.seed ? { seed, how } : known), seeds: known.seeds + 1 });
+    }
     const hint = slowStartHint(this.plan, outcome);
     if (hint !== undefined && seed < (this.firstHint?.[0] ?? Number.POSITIVE_INFINITY))
       this.firstHint = [seed, hint];
@@ -68,6 +91,13 @@ export class Untested {
     const hint = this.firstHint?.[1];
     const ofSeeds = (some: number): string => `${some} of ${count(seeds, "seed")}`;
     const findings: string[] = [];
+    for (const { name } of this.plan.hosts) {
+      const failing = this.failing.get(name);
+      if (failing !== undefined && 2 * failing.seeds > seeds)
+        findings.push(
+          `${name} kept exiting and was down at the end of ${ofSeeds(failing.seeds)} (${failing.how.split("\n")[0]}). Remove its \`restart\` to see a report of the first exit.`,
+        );
+    }
     if (2 * fewOperations > seeds)
       findings.push(
         `fewer than ${operationsMin} operations succeeded in ${ofSeeds(fewOperations)}. ${hint ?? "Use milder faults, raise `seconds`, or check the client's requests."}`,

@@ -20,7 +20,15 @@ async function writeAndCheck(sim) {
 }
 
 const keepReading = (sim) => sim.clients(2, () => sim.retry((signal) => fetch("http://app/", { signal })));
-const files = { "forgetful.cjs": forgetful, "worker.cjs": "setInterval(() => {}, 1000);" };
+const files = {
+  "forgetful.cjs": forgetful,
+  "worker.cjs": "setInterval(() => {}, 1000);",
+  "fragile.cjs": `
+    const fs = require("node:fs");
+    fs.appendFileSync("starts", "x");
+    if (fs.statSync("starts").size <= process.env.FAILURES) throw new Error("QUEUE_URL is not set");
+    setInterval(() => {}, 1000);`,
+};
 const slowStart = {
   hosts: { app: { entry: "forgetful.cjs", env: { START_MS: 6_000 } }, worker: "worker.cjs" },
   faults: { crashNode: "1s" },
@@ -68,6 +76,12 @@ describe("the setup of a simulation @slow", () => {
     expect(stuck.message).to.include("the setup had not returned");
   });
 
+  it("explains why it did not wait for a host", async () => {
+    const hosts = { app: { entry: "forgetful.cjs", env: { START_MS: 70_000 } } };
+    const { message } = await failing({ hosts, setup: () => fetch("http://app/"), client() {} });
+    expect(message.replace(/\s+/g, " ")).to.include("began without app, which did not listen");
+  });
+
   it("also delays the faults of metadata servers", async () => {
     const options = {
       hosts: { app: "forgetful.cjs" },
@@ -96,6 +110,18 @@ describe("a simulation that tests next to nothing @slow", () => {
     const { kind, message } = await failing({ ...slowStart, strict: true });
     expect(kind).to.equal("idle");
     expect(message).to.include("tested too little");
+  });
+
+  it("names a host that keeps exiting, unless it recovers", async () => {
+    const failingTimes = (FAILURES: number) => ({
+      hosts: { app: "forgetful.cjs", worker: { entry: "fragile.cjs", restart: true, env: { FAILURES } } },
+      seconds: 2,
+      client: keepReading,
+    });
+    expect((await run(failingTimes(100))).warnings.join("\n")).to.match(
+      /worker kept exiting .*QUEUE_URL is not set/,
+    );
+    expect((await run(failingTimes(4))).warnings).to.deep.equal([]);
   });
 
   it("names a fault that never occurred, or has nothing to affect", async () => {

@@ -255,6 +255,8 @@ export interface Coverage {
   readonly listenedAt: ReadonlyMap<string, Micros>;
   /** The hosts whose process has exited by itself. */
   readonly exited: readonly string[];
+  /** The hosts that have failed repeatedly and were down at the end, each with how it last exited. */
+  readonly failing: ReadonlyMap<string, string>;
   /** The hosts, other than databases, that changed a file. */
   readonly diskWriters: readonly string[];
 }

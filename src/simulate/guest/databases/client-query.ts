@@ -27,7 +27,7 @@ export function createQuery(run: RunState, client: Guest): Queries["query"] {
       const onResult = (result: QueryResult): void => {
         if ("value" in result) log.succeeded(entry, formatValue(result.value));
         else log.failed(entry, result.error.message);
-        if ("value" in result) run.timeline.activity.answers.add(run.now);
+        if ("value" in result) run.timeline.activity.queries.add(run.now);
         client.witness(
           JSON.stringify(result, (_, value) => (typeof value === "bigint" ? `${value}` : value)),
         );

@@ -5,6 +5,9 @@ import type { Coverage } from "../protocol.ts";
 /** These decisions shape another fault, or are made in every run. */
 const notFaults: readonly string[] = ["split-segment", "unsynced-survives", "half-open"];
 
+/** Fewer connections and answers than this may be a health check, rather than the workload. */
+const attemptsMin = 5;
+
 class Successes {
   count = 0;
   firstAt: Micros | undefined;
@@ -19,8 +22,12 @@ class Successes {
 
 /** What the client has achieved since the setup, to decide whether a run has tested anything. */
 export class Activity {
-  /** Answers to requests and queries. */
-  readonly answers: Successes = new Successes();
+  /** Answers to requests. */
+  answers: Successes = new Successes();
+  /** Results of `sim.query`. They count only if the client sends next to no requests, since they otherwise observe. */
+  queries: Successes = new Successes();
+  /** The connections that the client has opened, and the answers of any status that it has received. */
+  attempts = 0;
   /** Operations of histories. */
   readonly operations: Successes = new Successes();
   /** When the client has injected a fault itself. */
@@ -29,21 +36,28 @@ export class Activity {
 
   /** Earlier answers, such as those to a health check, are not part of the workload. */
   beginLoops(): void {
-    if (!this.hasLoops) this.answers.firstAt = undefined;
+    if (this.hasLoops) return;
     this.hasLoops = true;
+    this.answers = new Successes();
+    this.queries = new Successes();
+    this.attempts = 0;
   }
 
   coverage(decisions: readonly Decision[]): Pick<Coverage, "operations" | "faultsUnderLoad" | "hasLoops"> {
-    const { answers, operations, scriptedFaults, hasLoops } = this;
-    const from = operations.firstAt ?? answers.firstAt ?? Number.POSITIVE_INFINITY;
+    const { answers, queries, operations, scriptedFaults, hasLoops } = this;
+    const never = Number.POSITIVE_INFINITY;
+    const from = operations.firstAt ?? Math.min(answers.firstAt ?? never, queries.firstAt ?? never);
     // Loops send until the faults end, also if a fault lets nothing succeed any more.
-    const to = hasLoops ? Number.POSITIVE_INFINITY : Math.max(answers.lastAt, operations.lastAt);
+    const to = hasLoops ? never : Math.max(answers.lastAt, queries.lastAt, operations.lastAt);
     const injected = decisions.filter(
       (decision) => !notFaults.includes(decision.kind) && decision.value !== "",
     );
     const times = [...injected.map(({ at = 0 }) => at), ...scriptedFaults];
     return {
-      operations: Math.max(answers.count, operations.count),
+      operations: Math.max(
+        answers.count + (this.attempts < attemptsMin ? queries.count : 0),
+        operations.count,
+      ),
       faultsUnderLoad: times.filter((at) => at >= from && at <= to).length,
       hasLoops,
     };

@@ -49,8 +49,11 @@ async function learn(plan: Plan, image: string, start: TrialStart): Promise<Prep
   if (servers.length === 0 || statements < statementsMin || hasOtherEffects(plan, first, servers))
     return { listeners };
   const before = digest();
+  // That start has waited long for the workers. What they did meanwhile must be left to the runs and their faults.
+  const brief = listeners.length === hosts.length ? first : await start({ listeners });
+  if (brief !== first && (brief.failure !== undefined || digest() !== before)) return { listeners };
   for (const host of servers) findDatabase(host)?.image?.save(image);
-  const reused = { listeners, reuse: { image, at: first.simulatedMicros } };
+  const reused = { listeners, reuse: { image, at: brief.simulatedMicros } };
   const second = await start(reused);
   // Only a start that finds nothing left to do leaves the state of a first one.
   const isSame =

@@ -43,6 +43,7 @@ export class RunState {
   faultsBeganAt: Micros = 0;
   readonly listenedAt: Map<string, Micros> = new Map();
   readonly exited: Set<string> = new Set();
+  readonly failing: Map<string, string> = new Map();
   starts = 0;
   isOver = false;
   /** The process that ran last. */

@@ -64,6 +64,7 @@ async function simulate(request: RunRequest, state: RunState): Promise<RunOutcom
       injected: Object.keys(result.disturbances),
       listenedAt: state.listenedAt,
       exited: [...state.exited],
+      failing: state.failing,
       diskWriters: [...timeline.diskWriters].filter(
         (host) => host !== clientName && !timeline.databases.has(host),
       ),

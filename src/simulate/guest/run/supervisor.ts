@@ -21,6 +21,8 @@ const restartDelayMax: Micros = 10 * second;
 const stopWithin: Micros = 10 * second;
 /** A host that does not listen counts as started after this long. */
 const listenWithin: Micros = second;
+/** A host that has exited with an error this often, and is down at the end, is taken to be unable to run. */
+const failuresMin = 3;
 const sparedDisk = calmSettings();
 
 /** Starts, stops and restarts one host's process, as a service manager does. */
@@ -31,6 +33,7 @@ export class Supervisor {
   private readonly plan: HostPlan;
   private host: Host | undefined;
   private restartDelay = restartDelayMin;
+  private failures = 0;
   private isListening = false;
   private waiting: (() => void)[] = [];
 
@@ -76,6 +79,7 @@ export class Supervisor {
         done();
         const { host } = this;
         const spawn = (): void => {
+          run.failing.delete(plan.name);
           guest = run.spawn(host, clock, events);
           this.startProgram(guest);
         };
@@ -138,6 +142,7 @@ export class Supervisor {
       return run.fail("exit", name, `${name} exited with code ${code}${cause}`, error?.detail ?? hint);
     }
     run.timeline.note(name, `exits with code ${code}${cause}`);
+    if (code !== 0 && ++this.failures >= failuresMin) run.failing.set(name, `code ${code}${cause}`);
     run.exited.add(name);
     run.cluster.exited(name as NodeId);
     if (run.now - startedAt > restartDelayMax) this.restartDelay = restartDelayMin;

@@ -125,7 +125,9 @@ export class Timeline {
   }
 
   dialled(host: string): void {
-    if (host === clientName) this.client.connections += 1;
+    if (host !== clientName) return;
+    this.client.connections += 1;
+    this.activity.attempts += 1;
   }
 
   unresolved(host: string, name: string): void {
@@ -144,6 +146,7 @@ export class Timeline {
     if (status !== undefined) this.requests += 1;
     if (host !== clientName) return;
     this.client.answers += 1;
+    this.activity.attempts += 1;
     if (status !== undefined && status >= 400) return;
     this.client.successes += 1;
     this.activity.answers.add(this.now());
