@@ -14,7 +14,7 @@ import {
 } from "../../core/events/event-calls.ts";
 import { type CommitPage, eventsProgram } from "../../core/events/format.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
-import { promisedTask } from "../base/promised.ts";
+import { completeWith, promisedTask } from "../base/promised.ts";
 import { checkedLimits } from "../client/call-options.ts";
 import type { CallLimits } from "../client/calls.ts";
 import { checkedObject, checkKeys, copyOptions } from "../client/client-input.ts";
@@ -169,9 +169,5 @@ export class EventClient<Event = unknown> {
 }
 
 function callOf<T>(request: () => Promise<T>): Call<T> {
-  return (done) =>
-    void request().then(
-      (value) => done(undefined, value),
-      (error: Error) => done(error, undefined as T),
-    );
+  return (done) => completeWith(request(), done);
 }
