@@ -513,6 +513,7 @@ interface Coverage {
   readonly injected: readonly string[];
   readonly listenedAt: ReadonlyMap<string, Micros>;
   readonly exited: readonly string[];
+  readonly failing: ReadonlyMap<string, string>;
   readonly diskWriters: readonly string[];
 }
 

@@ -182,7 +182,7 @@ async function append(
   await run.print({ stream, records: count, first, last }, `appended ${count} records${span}`);
 }
 
-/** A proxy that waits for its bookies tells its client nothing, but a read finds out which ones are down. */
+/** A proxy that waits for its bookies sends its client nothing, but a read finds out which ones are down. */
 async function withBookieProblem(
   { signal }: ClientRun,
   client: StreamClient,

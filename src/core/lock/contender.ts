@@ -19,7 +19,7 @@ export interface LockContext extends LockPorts {
   readonly lease: SessionLease;
   readonly queues: SharedQueues;
   readonly watches: SharedWatches;
-  /** The data of their znodes. It tells an operator who holds a lock. */
+  /** The data of their znodes. It shows an operator who holds a lock. */
   readonly owner: Uint8Array;
   /** An id that no other znode of any client has. */
   newId(): string;

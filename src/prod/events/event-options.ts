@@ -9,7 +9,7 @@ export interface AppendEventsOptions extends CallOptions {
   /** The number of events that the stream must have: 0 for a new one. With "any" there is no check. */
   readonly expectedVersion: number | "any";
   /**
-   * Identifies the append within its stream, for good. If a commit has this id already, nothing is stored, and its
+   * Identifies the append within its stream, forever. If a commit has this id already, nothing is stored, and its
    * position is returned. By default a random one.
    */
   readonly id?: string | undefined;

@@ -253,7 +253,7 @@ export interface Coverage {
   readonly injected: readonly string[];
   /** When each host first listened. */
   readonly listenedAt: ReadonlyMap<string, Micros>;
-  /** The hosts whose process has exited by itself. */
+  /** The hosts whose process has exited without a fault that stopped it. */
   readonly exited: readonly string[];
   /** The hosts that have failed repeatedly and were down at the end, each with how it last exited. */
   readonly failing: ReadonlyMap<string, string>;

@@ -7,7 +7,7 @@ export interface Attempt {
   readonly stream: string;
   readonly events: readonly string[];
   readonly expectedVersion: number | "any";
-  /** What its client was told; undefined while it may or may not be stored. */
+  /** The result that its client received; undefined while it may or may not be stored. */
   result?: CommitPosition | "not stored";
 }
 
@@ -19,7 +19,7 @@ export class EventHistory {
   private readonly attempts = new Map<unknown, Attempt>();
   private readonly projectedByEvent = new Map<unknown, Commit>();
   private readonly projectedVersions = new Map<string, number>();
-  /** The highest version of each stream that any client has been told. */
+  /** The highest version of each stream that any client has received. */
   private readonly versions = new Map<string, number>();
 
   constructor(report: Report) {
@@ -84,7 +84,7 @@ export class EventHistory {
   /**
    * Call it once the projection has reached the end of the log.
    * @param state a final read of each stream.
-   * @param applied the indexes that a reader of the log was told are not refused.
+   * @param applied the indexes that a reader of the log received as not refused.
    */
   checkEnd(state: ReadonlyMap<string, readonly Commit[]>, applied: readonly number[]): void {
     for (const [event, { stream, result }] of this.attempts) {

@@ -143,7 +143,7 @@ export class EventService implements SimService {
     } catch (error) {
       if (!(error instanceof QuorumlogError)) throw error;
       if (error.retry === "never")
-        this.history.fail("events-once", `a client failed for good: ${error.message}`);
+        this.history.fail("events-once", `a client failed permanently: ${error.message}`);
       return undefined;
     }
   }

@@ -4,7 +4,7 @@ import { mapString, tokenize, unquoteName } from "./tokens.ts";
 export interface Routine {
   /** Set if the statement defines it. Otherwise the statement runs it. */
   readonly name: string | undefined;
-  /** Whether it takes several snapshots by itself. */
+  /** Whether it takes several snapshots automatically. */
   readonly hasSteps: boolean;
   /** Every name that precedes a parenthesis. */
   readonly calls: readonly string[];
