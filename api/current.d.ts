@@ -221,6 +221,7 @@ export namespace quorumlog_simulate {
     type FailureKind,
     type FaultPreset,
     type Faults,
+    type FindRacesOptions,
     type Handler,
     type History,
     type HistoryOptions,
@@ -230,6 +231,9 @@ export namespace quorumlog_simulate {
     type Model,
     type Operation,
     type PostgresOptions,
+    RaceError,
+    type RaceFinding,
+    type RaceSummary,
     type RedisOptions,
     type Run,
     type SimulateOptions,
@@ -239,6 +243,7 @@ export namespace quorumlog_simulate {
     type Statement,
     type Summary,
     type TimelineEvent,
+    findRaces,
     postgres,
     redis,
     simulate,
@@ -900,6 +905,14 @@ interface FinalChecks {
   checkEnd?(): void;
 }
 
+interface FindRacesOptions<Data = undefined, Prepared = unknown> extends Pick<SimulateOptions<unknown, Data, Prepared>, ("hosts" | "setup" | "client" | "data" | "env" | "alias" | "seed" | "timeoutSeconds" | "watchdogSeconds") | ("heapMiB" | "metadata" | "root" | "mounts" | "signal" | "name")> {
+  readonly ignore?: readonly string[];
+  readonly accept?: readonly string[];
+  readonly only?: string;
+  readonly crashes?: boolean;
+  readonly budgetSeconds?: number;
+}
+
 interface Floor {
   readonly simulated: Micros;
   readonly acked: number;
@@ -1517,6 +1530,7 @@ interface Plan {
   };
   readonly requestFaults?: RequestFaultPlan;
   readonly presetFaults?: readonly string[];
+  readonly races?: RacePlan;
 }
 
 interface PostgresOptions extends DatabaseOptions {
@@ -1663,6 +1677,71 @@ declare class QuorumlogError<Code extends string = string> extends Error {
   readonly code: Code;
   readonly retry: Retry;
   constructor(code: Code, message: string, retry: Retry, cause?: unknown);
+}
+
+declare class RaceError extends Error {
+  constructor(text: string, summary: RaceSummary, stack: string);
+  get name(): string;
+  get summary(): RaceSummary;
+}
+
+interface RaceFinding {
+  readonly name: string;
+  readonly kind: "data" | "exit" | "crash" | "response" | "error";
+  readonly requests: readonly RaceRequest[];
+  readonly condition: string;
+  readonly expected: readonly {
+    readonly order: string;
+    readonly statuses: readonly number[];
+    readonly differences: readonly string[];
+  }[];
+  readonly steps: readonly RaceStep[];
+  readonly remedy: string;
+  readonly alsoWith: readonly string[];
+}
+
+interface RacePlan {
+  readonly ignore: readonly string[];
+  readonly only: string | undefined;
+  readonly crashes: boolean;
+  readonly budgetMs: number | undefined;
+}
+
+interface RaceRequest {
+  readonly side: "A" | "B";
+  readonly host: string;
+  readonly method: string;
+  readonly path: string;
+  readonly body: string;
+  readonly origin: string;
+  readonly status: number;
+  readonly response: string;
+}
+
+interface RaceResult {
+  readonly findings: readonly RaceFinding[];
+  readonly requests: number;
+  readonly pairs: {
+    readonly tried: number;
+    readonly skipped: number;
+    readonly notJudged: readonly string[];
+    readonly remaining: number;
+  };
+  readonly trials: number;
+  readonly masked: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+interface RaceStep {
+  readonly side: "A" | "B";
+  readonly text: string;
+  readonly result: string;
+  readonly isStale: boolean;
+}
+
+interface RaceSummary extends RaceResult {
+  readonly accepted: RaceResult["findings"];
+  readonly page?: string;
 }
 
 interface RaftLimits {
@@ -2814,6 +2893,8 @@ declare const faultCodes: {
 };
 
 declare const faultDescriptions: typeof startedFaults & typeof periodicFaults & typeof occasionalFaults;
+
+declare function findRaces<Data = undefined, Prepared = unknown>(options: FindRacesOptions<Data, Prepared>): Promise<RaceSummary>;
 
 declare function formatDlsn(dlsn: Dlsn): string;
 

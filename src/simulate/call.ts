@@ -26,12 +26,16 @@ export function nameCall({ file, title }: Test, name: unknown): string {
   return `${key} #${number}`;
 }
 
+/** The start of the names of a call's files. */
+export function stemOf(name: string, call: string): string {
+  return `${name.slice(0, 60)}-${createHash("sha256").update(call).digest("hex").slice(0, 6)}`;
+}
+
 export function originOf(test: Test, call: string, { plan }: Config): Origin {
-  const hash = createHash("sha256").update(call).digest("hex").slice(0, 6);
   return {
     file: test.file,
     call,
-    stem: `${plan.name.slice(0, 60)}-${hash}`,
+    stem: stemOf(plan.name, call),
     command: (run) =>
       "seed" in run
         ? withVariable("QUORUMLOG_SEED", `${run.seed}`, test.command)

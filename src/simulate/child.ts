@@ -5,7 +5,14 @@ import * as path from "node:path";
 import { root } from "../prod/base/invocation.ts";
 import { WorkerExit, WorkerProcess } from "../prod/base/worker-pool.ts";
 import { nodeEnvironment, nodeFlags, removeCompilerOutput } from "./guest/launch.ts";
-import type { ChildHang, ChildMessage, ChildPosition, ChildRequest, Query } from "./guest/protocol.ts";
+import type {
+  ChildHang,
+  ChildMessage,
+  ChildPosition,
+  ChildRequest,
+  Query,
+  RaceProgress,
+} from "./guest/protocol.ts";
 
 const stderrCharsMax = 16_000;
 
@@ -58,8 +65,15 @@ export class Child {
   }
 
   /** Sends the request, if any, and waits for the next message. An abort kills the process. */
-  async reply(request: ChildRequest | Query | undefined, signal: AbortSignal): Promise<Reply> {
-    const reply = await this.worker.ask(request, signal);
+  async reply(
+    request: ChildRequest | Query | undefined,
+    signal: AbortSignal,
+    onProgress?: (progress: RaceProgress) => void,
+  ): Promise<Reply> {
+    const reply = await this.worker.ask(request, signal, (message) => {
+      if (message.type === "progress") onProgress?.(message.progress);
+      return message.type === "progress";
+    });
     if (!(reply instanceof WorkerExit)) return reply;
     const [position, hang] = this.closeStatus().split("\n").map(parsed) as [ChildPosition?, ChildHang?];
     return { type: "death", how: reply.how, stderr: this.stderr, position, hang };

@@ -30,7 +30,7 @@ export function testTimeoutMs(): number {
   return process.env["QUORUMLOG_SEEDS"] || process.env["QUORUMLOG_BUDGET"] ? 7 * budgetMsMax : 600_000;
 }
 
-function requestedBudgetMs(): number | undefined {
+export function requestedBudgetMs(): number | undefined {
   const text = process.env["QUORUMLOG_BUDGET"] ?? "";
   if (text === "") return undefined;
   const [, amount, unit = ""] = /^(\d+(?:\.\d+)?)(\w+)$/.exec(text) ?? [];

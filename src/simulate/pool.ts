@@ -4,7 +4,7 @@ import * as os from "node:os";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { WorkerPool } from "../prod/base/worker-pool.ts";
 import { Child, type Reply } from "./child.ts";
-import type { ChildRequest, Query } from "./guest/protocol.ts";
+import type { ChildRequest, Query, RaceProgress } from "./guest/protocol.ts";
 import { selfTestFailure, untestedVersion } from "./node-version.ts";
 import { remedyFor } from "./remedies.ts";
 import { OptionError } from "./values.ts";
@@ -14,6 +14,7 @@ export interface Launch {
   readonly flags: readonly string[];
   /** Raises the limit on concurrent runs, which is otherwise the number of cores. */
   readonly jobs: number;
+  readonly onProgress?: (progress: RaceProgress) => void;
 }
 
 /** The simulator does not work on this version of Node.js. */
@@ -57,7 +58,7 @@ export async function runInChild<Verdict extends object>(
       let slowJudge: NodeJS.Timeout | undefined;
       try {
         if (!child.isTested) await awaitSelfTest(child, signal);
-        const reply = await child.reply(request, signal);
+        const reply = await child.reply(request, signal, launch.onProgress);
         if (!isReusable(reply)) child.kill();
         if (reply.type === "setup")
           throw new OptionError(

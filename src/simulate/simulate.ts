@@ -5,14 +5,12 @@ import { nameCall, originOf, requestedReplay, requestedSeed } from "./call.ts";
 import { parseOptions } from "./config.ts";
 import { isInspected } from "./debugging.ts";
 import { withEnvironment } from "./environment.ts";
-import { execute, type Result } from "./execute.ts";
-import type { TimelineEvent } from "./guest/protocol.ts";
+import { execute } from "./execute.ts";
 import { inTestContext } from "./jest.ts";
 import type { SimulateOptions, Summary } from "./options.ts";
+import { SimulationError } from "./simulation-error.ts";
 import { coverageText } from "./sweep.ts";
 import { currentTest, joinTestRunner } from "./test-runner.ts";
-import { userFrames } from "./text.ts";
-import type { FailureKind } from "./trial.ts";
 
 export type { DatabaseHost } from "./databases/hosts.ts";
 export { type PostgresOptions, postgres } from "./databases/postgres.ts";
@@ -20,6 +18,7 @@ export { type RedisOptions, redis } from "./databases/redis.ts";
 export type { Duration, FaultPreset, Faults } from "./faults.ts";
 export type { History, HistoryOptions, Model, Operation } from "./guest/history/types.ts";
 export type { HttpExchange, Simulation, Statement, TimelineEvent } from "./guest/protocol.ts";
+export type { RaceFinding } from "./guest/races/results.ts";
 export type {
   Client,
   ClientOptions,
@@ -31,59 +30,10 @@ export type {
   StandInOptions,
   Summary,
 } from "./options.ts";
+export { findRaces, RaceError } from "./races/find-races.ts";
+export type { FindRacesOptions, RaceSummary } from "./races/options.ts";
+export { SimulationError } from "./simulation-error.ts";
 export type { FailureKind } from "./trial.ts";
-
-type Failure = NonNullable<Result["failure"]>;
-
-/** A run failed. Its properties are accessors, because test runners print own properties after the message. */
-export class SimulationError extends Error {
-  readonly #failure: Failure;
-
-  /** @param stack that of the call. */
-  constructor(failure: Failure, stack: string) {
-    super(failure.text);
-    this.#failure = failure;
-    this.stack = [`${this.name}: ${this.message}`, ...userFrames(stack)].join("\n");
-  }
-
-  override get name(): string {
-    return "SimulationError";
-  }
-
-  /** The lowest seed that failed. */
-  get seed(): number {
-    return this.#failure.failed.parameters.seed;
-  }
-
-  get kind(): FailureKind {
-    return this.#failure.shrunk.trial.problem.kind;
-  }
-
-  /** The process that failed, or an empty string. */
-  get host(): string {
-    return this.#failure.shrunk.trial.problem.host;
-  }
-
-  /** What `check` threw in the shrunk run. */
-  get thrown(): unknown {
-    return this.#failure.shrunk.trial.problem.thrown;
-  }
-
-  /** The whole timeline of the shrunk run. */
-  get timeline(): readonly TimelineEvent[] {
-    return this.#failure.shrunk.trial.outcome?.timeline ?? [];
-  }
-
-  /** The path of the HTML report, if one was written. */
-  get page(): string | undefined {
-    return this.#failure.page;
-  }
-
-  /** The path of the shrunk run's decisions, for QUORUMLOG_REPLAY. Undefined if the run was not shrunk. */
-  get replay(): string | undefined {
-    return this.#failure.replay;
-  }
-}
 
 joinTestRunner(isInspected());
 

@@ -28,15 +28,24 @@ export class WorkerProcess<Request extends Serializable, Response> {
     return this.exit === undefined && !this.process.killed;
   }
 
-  /** Sends the request, if any, and waits for the next message. An abort kills the process and throws. */
-  async ask(request: Request | undefined, signal?: AbortSignal): Promise<Response | WorkerExit> {
+  /**
+   * Sends the request, if any, and waits for the next message. An abort kills the process and throws.
+   * @param takesInterim returns true for a message that is not the response.
+   */
+  async ask(
+    request: Request | undefined,
+    signal?: AbortSignal,
+    takesInterim?: (message: Response) => boolean,
+  ): Promise<Response | WorkerExit> {
     const kill = (): void => this.kill();
     if (signal?.aborted) kill();
     signal?.addEventListener("abort", kill);
     this.keepParentAlive("ref");
     try {
       const response = await new Promise<Response | WorkerExit>((resolve) => {
-        this.onResponse = resolve;
+        this.onResponse = (message) => {
+          if (message instanceof WorkerExit || !takesInterim?.(message)) resolve(message);
+        };
         if (this.exit !== undefined) resolve(this.exit);
         // If the channel is closed, the process has died, and its exit is the response.
         else if (request !== undefined) this.process.send(request, () => undefined);

@@ -3,6 +3,7 @@ import type { Clock, Timer } from "../../core/io/clock.ts";
 import type { DiskWorld } from "../../sim/world/disk.ts";
 import type { SimProcess } from "../../sim/world/process.ts";
 import type { World } from "../../sim/world/world.ts";
+import type { Interceptor } from "./net/interceptor.ts";
 import type { ProgramPlan } from "./protocol.ts";
 import type { Timeline } from "./run/timeline.ts";
 
@@ -17,6 +18,7 @@ export interface Host {
   readonly timeline: Timeline;
   /** For how long a reply that has just arrived from that host, at this local port, is withheld from the process. */
   stallOfReply(from: string, port: number): Micros;
+  readonly interceptor: Interceptor | undefined;
   /** Real directories that are visible at the same path. */
   readonly mounts: readonly string[];
   /** All machines of the run, by name. */

@@ -8,6 +8,7 @@ import type { NemesisPlan } from "../../sim/faults/plan.ts";
 import type { FaultRanges, FaultSettings } from "../../sim/faults/settings.ts";
 import type { Decision } from "../../sim/world/decisions.ts";
 import type { Workloads } from "./history/types.ts";
+import type { RaceResult } from "./races/results.ts";
 
 /** What a simulated process runs. */
 export interface ProgramPlan {
@@ -74,7 +75,21 @@ export interface Plan {
   readonly requestFaults?: RequestFaultPlan;
   /** The keys of the option `faults` that a preset has added. Each seed injects only some of them. */
   readonly presetFaults?: readonly string[];
+  /** Set if the client is a script whose requests are searched for races. It then returns a `RaceResult`. */
+  readonly races?: RacePlan;
 }
+
+export interface RacePlan {
+  readonly ignore: readonly string[];
+  /** The name of the one finding to look for. */
+  readonly only: string | undefined;
+  readonly crashes: boolean;
+  /** The real time after which no further pair starts. */
+  readonly budgetMs: number | undefined;
+}
+
+/** The result so far. Its findings are sent only when they have changed. */
+export type RaceProgress = Omit<RaceResult, "findings"> & Partial<RaceResult>;
 
 export type ScheduledRequestFault = "releaseTogether" | "stallRequest";
 
@@ -121,6 +136,8 @@ export type ChildMessage =
   /** The request was not run: a cached module has changed, so it needs a new process. */
   | { readonly type: "stale" }
   | { readonly type: "outcome"; readonly outcome: RunOutcome }
+  /** Any number of these precede the outcome of a search for races. */
+  | { readonly type: "progress"; readonly progress: RaceProgress }
   | { readonly type: "answer"; readonly result: QueryResult }
   /** The request was not run, because a database cannot start. */
   | { readonly type: "setup"; readonly message: string; readonly feature: string | undefined }

@@ -23,7 +23,12 @@ async function run({ request, turnMsMax }: ChildRequest): Promise<void> {
   if (haveModulesChanged()) return send({ type: "stale" });
   watchdog.limit(turnMsMax);
   try {
-    send({ type: "outcome", outcome: await runPlan(request, (host, at) => watchdog.onTurn(host, at)) });
+    const outcome = await runPlan(
+      request,
+      (host, at) => watchdog.onTurn(host, at),
+      (progress) => send({ type: "progress", progress }),
+    );
+    send({ type: "outcome", outcome });
   } catch (error) {
     if (error instanceof DatabaseSetupError)
       send({ type: "setup", message: error.message, feature: error.feature });

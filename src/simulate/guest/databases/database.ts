@@ -2,6 +2,7 @@
 import type { CrashKind } from "../../../sim/engine/machines.ts";
 import type { Guest } from "../guest.ts";
 import type { HostPlan, Query, QueryResult } from "../protocol.ts";
+import type { RedisData } from "../races/stores/redis.ts";
 import type { RunState } from "../run/run-state.ts";
 import { findSqliteFile, sqliteFiles } from "./sqlite/query.ts";
 
@@ -22,6 +23,8 @@ export interface Database {
   readonly hasNames?: boolean;
   /** Set if later runs can start with the data of this one. Use it after the run. */
   readonly image?: DatabaseImage;
+  /** Valid until the host's process ends. */
+  readonly redisData?: RedisData;
 }
 
 export interface DatabaseImage {

@@ -71,6 +71,7 @@ export class StatementLog {
     };
     const values = sources.flat().filter((value) => typeof value === "string" || isUint8Array(value));
     timeline.statement(statement, isLong ? [text, ...values] : values);
+    timeline.onCall?.(statement, text, sources);
     return statement;
   }
 

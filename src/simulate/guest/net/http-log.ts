@@ -7,7 +7,7 @@ import { decodeRecord } from "../tls/handshake.ts";
 const headBytesMax = 2_048;
 const bodyCharsMax = 200;
 
-const requestLine = /^([A-Z]{3,12}) (\S+) HTTP\/1\.[01]\r\n/;
+export const requestLine: RegExp = /^([A-Z]{3,12}) (\S+) HTTP\/1\.[01]\r\n/;
 const statusLine = /^HTTP\/1\.[01] ([2-5]\d\d|101)/;
 
 /**

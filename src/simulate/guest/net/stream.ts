@@ -7,6 +7,7 @@ import type { Site } from "../../../sim/world/decisions.ts";
 import { SimPipe } from "../../../sim/world/wire.ts";
 import type { Guest, Host } from "../guest.ts";
 import { HttpLog } from "./http-log.ts";
+import type { StreamEnd } from "./interceptor.ts";
 
 /** An error code, as libuv names it. */
 export type SocketError = "EOF" | "ECONNRESET" | "ECONNREFUSED" | "ETIMEDOUT" | "EPIPE";
@@ -53,6 +54,7 @@ export class TcpStream implements PipeEvents {
   private readonly guest: Guest;
   private readonly connection: SimConnection;
   private readonly log: HttpLog;
+  private readonly end: StreamEnd;
   private state: "connecting" | "open" | "lost";
   private inbox: (Uint8Array | SocketError)[] = [];
   private inboxBytes = 0;
@@ -64,6 +66,8 @@ export class TcpStream implements PipeEvents {
   private awaitsReply = false;
   /** The process cannot read what has arrived. */
   private isStalled = false;
+  /** Set while an interceptor holds the outbox. It says whether the process has shut the stream down since. */
+  private heldWrite: { endsStream: boolean } | undefined;
   private keepAliveTimer: Timer | undefined;
   /** When data or the answer to a probe last arrived, and the probes that were lost since. */
   private heardAt: Micros;
@@ -80,6 +84,9 @@ export class TcpStream implements PipeEvents {
     const isDialled = this.connection.dialled !== undefined;
     this.state = isDialled ? "connecting" : "open";
     this.log = TcpStream.peerOf(this.connection)?.log ?? new HttpLog(guest.host, this.connection.link.to.id);
+    const { dialled, link } = this.connection;
+    const dialledPort = dialled === undefined ? undefined : Number(/:(\d+)/.exec(dialled)?.[1]);
+    this.end = { host: guest.host.name, localPort: local.port, peer: link.to.id, dialledPort };
     streams.set(this.connection, this);
   }
 
@@ -113,7 +120,10 @@ export class TcpStream implements PipeEvents {
   }
 
   shutDown(): void {
-    this.guest.atTurnEnd(() => this.isLost || this.pipe.end());
+    this.guest.atTurnEnd(() => {
+      if (this.heldWrite !== undefined) this.heldWrite.endsStream = true;
+      else if (!this.isLost) this.pipe.end();
+    });
   }
 
   close(how: "close" | "reset"): void {
@@ -167,6 +177,8 @@ export class TcpStream implements PipeEvents {
     if (this.awaitsReply && !this.isStalled)
       this.stall(this.guest.host.stallOfReply(this.connection.link.to.id, this.local.port));
     this.awaitsReply = false;
+    this.isStalled ||=
+      this.guest.host.interceptor?.holdsRead(this.end, bytes, () => this.endStall()) === true;
     this.inboxBytes += bytes.length;
     if (this.inboxBytes > bufferBytes) this.pipe.pause();
     this.deliver(bytes);
@@ -210,10 +222,20 @@ export class TcpStream implements PipeEvents {
     if (time === 0) return;
     const { clock } = this.guest;
     this.isStalled = true;
-    clock.at(clock.monotonic() + time, () => {
-      this.isStalled = false;
-      this.notify((events) => events.readable());
-    });
+    clock.at(clock.monotonic() + time, () => this.endStall());
+  }
+
+  private endStall(): void {
+    this.isStalled = false;
+    this.notify((events) => events.readable());
+  }
+
+  private releaseWrite(): void {
+    const { heldWrite } = this;
+    this.heldWrite = undefined;
+    if (this.isClosed) return;
+    this.flush();
+    if (heldWrite?.endsStream) this.guest.turn(() => this.shutDown());
   }
 
   private deliver(next: Uint8Array | SocketError): void {
@@ -230,9 +252,14 @@ export class TcpStream implements PipeEvents {
     const { guest, pipe, outbox } = this;
     const wasBlocked = this.outboxBytes > bufferBytes;
     const bytes = outbox.length === 1 ? (outbox[0] as Uint8Array) : Buffer.concat(outbox);
+    const isSendable = guest.alive && !this.isLost && bytes.length > 0;
+    if (isSendable && guest.host.interceptor?.holdsWrite(this.end, bytes, () => this.releaseWrite())) {
+      this.heldWrite = { endsStream: false };
+      return;
+    }
     this.outbox = [];
     this.outboxBytes = 0;
-    if (!guest.alive || this.isLost || bytes.length === 0) return;
+    if (!isSendable) return;
     guest.witness(bytes);
     this.awaitsReply = this.isDialled;
     if (this.isDialled) this.log.requestSent(bytes);

@@ -1,7 +1,7 @@
 import { deserialize, serialize } from "node:v8";
 import { calmSettings } from "../../../sim/faults/settings.ts";
 import { DiskWorld } from "../../../sim/world/disk.ts";
-import type { GuestEvents, Host } from "../guest.ts";
+import type { Guest, GuestEvents, Host } from "../guest.ts";
 import { describeError } from "../process/error-text.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import type { ProgramPlan } from "../protocol.ts";
@@ -21,6 +21,15 @@ interface ClientProgram {
   readonly role: Role;
   readonly program: ProgramPlan;
   returned(value: unknown): void;
+  failed(message: string, detail: string): void;
+}
+
+/** The client's machine, for a search that decides when the script runs. */
+export interface ClientMachine {
+  /** @returns a function that ends its process. */
+  runScript(returned: () => void, failed: ClientProgram["failed"]): () => void;
+  /** Starts a process that runs no code of the user's, and never exits. */
+  startIdle(started: (guest: Guest) => void): void;
 }
 
 /**
@@ -35,18 +44,44 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
   run.peers.set(clientName, { ip: clientIp, process });
 
   let disk: DiskWorld | undefined;
-  const start = (role: Role, program: ProgramPlan, returned: (value: unknown) => void): void => {
+  const hostOf = (program: ProgramPlan): Host => {
     disk ??= new DiskWorld(world.scheduler, process, { ...world, settings: calmSettings() });
-    runProgram({ run, supervisors, role, program, returned }, run.hostOf(clientName, program, disk));
+    return run.hostOf(clientName, program, disk);
   };
-  const startClient = (): void =>
+  const start = (
+    role: Role,
+    program: ProgramPlan,
+    returned: ClientProgram["returned"],
+    failed: ClientProgram["failed"] = (message, detail) => run.fail("client", clientName, message, detail),
+  ): GuestProcess => runProgram({ run, supervisors, role, program, returned, failed }, hostOf(program));
+  const machine: ClientMachine = {
+    runScript(returned, failed) {
+      const guest = start("client", plan.client, returned, failed);
+      return () => run.retire(guest);
+    },
+    startIdle(started) {
+      const events = run.eventsOf(clientName, { exited: () => undefined, listening: () => undefined });
+      const guest = run.spawn(
+        hostOf({ ...plan.client, execArgv: [], env: {} }),
+        world.clock(process),
+        events,
+      );
+      guest.start("export {};", () => {
+        guest.ref();
+        started(guest);
+      });
+    },
+  };
+  const startClient = (): void => {
+    if (run.races !== undefined) return run.races.start(machine, supervisors);
     start("client", plan.client, (value) => {
       run.returned = { value, at: run.now };
     });
+  };
   const { setup } = plan;
   if (setup === undefined) return startClient;
   return () =>
-    start("setup", setup, (value) =>
+    void start("setup", setup, (value) =>
       run.after(0, () => {
         run.prepared = value;
         run.endSetup();
@@ -55,10 +90,11 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
     );
 }
 
-function runProgram({ run, supervisors, role, program, returned }: ClientProgram, host: Host): void {
-  const fail = (text: string, detail: string): void => {
-    run.fail("client", clientName, `The ${role} ${text}`, detail);
-  };
+function runProgram(
+  { run, supervisors, role, program, returned, failed }: ClientProgram,
+  host: Host,
+): GuestProcess {
+  const fail = (text: string, detail: string): void => failed(`The ${role} ${text}`, detail);
   const threw = (error: ReturnType<typeof describeError>): void =>
     fail(`threw ${error.message}`, error.detail);
   let isScript = true;
@@ -101,6 +137,7 @@ function runProgram({ run, supervisors, role, program, returned }: ClientProgram
       (error) => guest.alive && threw(describeError(error)),
     );
   });
+  return guest;
 }
 
 /** These keep their state in private fields, so they would silently be copied as empty objects. */

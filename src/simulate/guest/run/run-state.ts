@@ -13,6 +13,7 @@ import { prepareDisk } from "../files/binding.ts";
 import type { GuestEvents, Host } from "../guest.ts";
 import { GuestProcess } from "../process/guest-process.ts";
 import type { Failure, Plan, ProgramPlan, RunOutcome } from "../protocol.ts";
+import type { RaceSession } from "../races/session.ts";
 import { assertionsKey, createAssertions } from "./assertions.ts";
 import { declaredNames } from "./declared-names.ts";
 import type { Preparation } from "./preparation.ts";
@@ -29,6 +30,8 @@ export class RunState {
   readonly timeline: Timeline = new Timeline(() => this.now);
   readonly peers: Map<string, { readonly ip: string; readonly process: SimProcess }> = new Map();
   readonly requestFaults: RequestFaults = new RequestFaults(this);
+  /** Set before the run begins, if the plan searches for races. */
+  races: RaceSession | undefined;
   failure: Failure | undefined;
   returned: RunOutcome["returned"];
   /** Calls of `sim.clients` that have not completed a step. */
@@ -132,6 +135,7 @@ export class RunState {
       timeline,
       mounts,
       peers,
+      interceptor: this.races?.gate,
       stallOfReply: (from, port) => this.requestFaults.stallOfReply(name, from, port),
     };
     prepareDisk(host);
@@ -153,7 +157,10 @@ export class RunState {
       this.onTurn(host.name, this.now);
     });
     Object.defineProperty(guest.realm.global, assertionsKey, { value: createAssertions(this, guest) });
-    Object.defineProperty(guest.realm.global, sqliteKey, { value: createSqliteServices(this.plan, guest) });
+    const sqlite = createSqliteServices(this.plan, guest, (connection) => {
+      if (host.name !== clientName) this.races?.data.sqliteConnected(guest, connection);
+    });
+    Object.defineProperty(guest.realm.global, sqliteKey, { value: sqlite });
     const compiled = new Set<string>();
     guest.realm.onCompile = (source) => {
       // A loop that loads the same module again is still a hang.

@@ -7,7 +7,7 @@ import { settleHttp2 } from "../bindings/http2.ts";
 import { openDatabases } from "../databases/database.ts";
 import { resetSharedBuffers } from "../process/shared-buffers.ts";
 import { routeHooks } from "../process/thread-hooks.ts";
-import type { RunOutcome, RunRequest } from "../protocol.ts";
+import type { RaceProgress, RunOutcome, RunRequest } from "../protocol.ts";
 import { beginRun } from "./begin.ts";
 import { prepare, startWithin } from "./preparation.ts";
 import { RunState } from "./run-state.ts";
@@ -21,12 +21,22 @@ const trialStartSeed = 7_919_104_729_015;
 /**
  * Simulates one seed. Only one run may be in progress in a process.
  * @param onTurn called before each turn of a simulated process.
+ * @param onProgress called during a search for races.
  */
 export async function runPlan(
   request: RunRequest,
   onTurn: (host: string, at: Micros) => void = () => undefined,
+  onProgress: (progress: RaceProgress) => void = () => undefined,
 ): Promise<RunOutcome> {
   const { plan } = request;
+  if (plan.races !== undefined) {
+    const { RaceSession } = await import("../races/session.ts");
+    // It is a single run, so trial starts would save nothing.
+    const state = new RunState(plan, onTurn, { listeners: plan.hosts.map(({ name }) => name) });
+    const session = new RaceSession(state, plan.races, onProgress);
+    state.races = session;
+    return session.withoutCredentials(await simulate(request, state));
+  }
   const preparation = await prepare(plan, (tried) =>
     simulate({ plan, seed: trialStartSeed }, new RunState(plan, onTurn, tried, true)),
   );
@@ -102,7 +112,7 @@ async function drive(run: Simulation, state: RunState): Promise<void> {
     if (state.current !== undefined && state.current.http2.sessions > 0) await settleHttp2(state.current);
     state.disposeRetired();
     const deadline = (state.isInSetup ? 2 * startWithin : run.faultsEndAt) + clientWithin;
-    if (state.returned === undefined && run.now > deadline) {
+    if (state.returned === undefined && run.now > deadline && state.races?.hasStarted !== true) {
       const message = state.isInSetup
         ? `The setup had not returned after ${deadline / second} s`
         : `The client had not returned ${clientWithin / second} s after the faults ended`;

@@ -3,8 +3,20 @@ import type { Server } from "node:net";
 
 export type StandInHandler = (request: Request, state: unknown) => unknown;
 
+export interface StandInCall {
+  readonly method: string;
+  readonly url: string;
+  readonly body: string;
+  readonly idempotencyKey: string | undefined;
+}
+
 /** Serves a handler over both HTTP and HTTPS on each port. It runs `inRealm`. */
-export function serveStandIn(handler: StandInHandler, state: unknown, ports: readonly number[]): void {
+export function serveStandIn(
+  handler: StandInHandler,
+  state: unknown,
+  ports: readonly number[],
+  onCall: (call: StandInCall) => void,
+): void {
   const respond = async (
     incoming: IncomingMessage,
     body: Buffer,
@@ -16,6 +28,12 @@ export function serveStandIn(handler: StandInHandler, state: unknown, ports: rea
       method,
       headers: incoming.headers as Record<string, string>,
       body: method === "GET" || method === "HEAD" ? null : body,
+    });
+    onCall({
+      method,
+      url,
+      body: body.toString(),
+      idempotencyKey: incoming.headers["idempotency-key"]?.toString(),
     });
     const result = await handler(request, state);
     let response: Response;

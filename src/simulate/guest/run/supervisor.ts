@@ -7,12 +7,12 @@ import type { SimNode } from "../../../sim/engine/scenario.ts";
 import { calmSettings } from "../../../sim/faults/settings.ts";
 import { findDatabase } from "../databases/database.ts";
 import { describeUnsynced } from "../files/binding.ts";
-import type { GuestEvents, Host } from "../guest.ts";
+import type { GuestEvents, Host, Realm } from "../guest.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import type { HostPlan } from "../protocol.ts";
 import { inRealm } from "./in-realm.ts";
 import type { RunState } from "./run-state.ts";
-import { type StandInHandler, serveStandIn } from "./stand-in.ts";
+import { type StandInCall, type StandInHandler, serveStandIn } from "./stand-in.ts";
 
 /** The delay before a restart doubles while the process keeps exiting soon after it starts. */
 const restartDelayMin: Micros = 100 * millisecond;
@@ -29,12 +29,14 @@ const sparedDisk = calmSettings();
 export class Supervisor {
   /** What the handler of a stand-in has stored since its last start. */
   standInState: unknown;
+  onStandInCall: ((call: StandInCall) => void) | undefined;
+  isListening = false;
   private readonly run: RunState;
   private readonly plan: HostPlan;
   private host: Host | undefined;
   private restartDelay = restartDelayMin;
   private failures = 0;
-  private isListening = false;
+  private standInRealm: Realm | undefined;
   private waiting: (() => void)[] = [];
 
   constructor(run: RunState, plan: HostPlan) {
@@ -103,10 +105,23 @@ export class Supervisor {
     const database = findDatabase(name);
     if (database !== undefined) return guest.start(source, (exports) => database.start(guest, exports));
     if (standIn === undefined) return guest.start();
+    this.standInRealm = guest.realm;
     this.standInState = guest.realm.adopt(deserialize(serialize(standIn.state)));
     guest.start(source, ({ default: handler }) =>
-      inRealm(guest.realm, serveStandIn)(handler as StandInHandler, this.standInState, standIn.ports),
+      inRealm(guest.realm, serveStandIn)(
+        handler as StandInHandler,
+        this.standInState,
+        standIn.ports,
+        (call) => this.onStandInCall?.(call),
+      ),
     );
+  }
+
+  /** In place, because the handler keeps the object. */
+  replaceStandInState(state: object): void {
+    const current = this.standInState as object;
+    for (const key of Object.keys(current)) Reflect.deleteProperty(current, key);
+    Object.assign(current, this.standInRealm?.adopt(state));
   }
 
   private onListening(port: number, isReachable: boolean): void {
@@ -136,6 +151,9 @@ export class Supervisor {
     const { run } = this;
     const { name, restart } = this.plan;
     const cause = error === undefined ? "" : `: ${error.message}`;
+    // An exit during a pair of requests is a result of the search, which starts the host again.
+    if (run.races?.hostExited(name, `exits with code ${code}${cause}`))
+      return run.cluster.exited(name as NodeId);
     if (!restart) {
       const hint =
         "Nothing kept the process running, or it called process.exit. Set `restart: true` if it may exit.";

@@ -40,6 +40,8 @@ export class Timeline {
   /** The hosts that have changed a file or a directory. */
   readonly diskWriters: Set<string> = new Set();
   readonly now: () => Micros;
+  /** Sees each statement and HTTP request when it begins, with its whole text and values. */
+  onCall: ((event: Statement | HttpExchange, text: string, values: readonly unknown[]) => void) | undefined;
   private events: TimelineEvent[] = [];
   /** Kept apart, so that they do not displace the other events. */
   private readonly writes: TimelineEvent[] = [];
@@ -91,6 +93,7 @@ export class Timeline {
   /** The caller completes the exchange in place. */
   request(exchange: HttpExchange): void {
     this.add(exchange);
+    this.onCall?.(exchange, `${exchange.method} ${exchange.path}`, []);
   }
 
   wrote(host: string, to: string, text: string): void {

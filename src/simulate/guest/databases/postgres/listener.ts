@@ -85,9 +85,13 @@ export class Listener {
     }
     let statement: Statement | undefined;
     let timer: Timer | undefined;
+    const commit = (): void => {
+      if (this.commits.push(session) === 1) this.sync();
+    };
     const act = (effect: Effect): void => {
-      if (effect.type === "sync" && this.commits.push(session) === 1) this.sync();
-      else if (effect.type === "closed") socket.end();
+      if (effect.type === "sync") {
+        if (!guest.host.interceptor?.holdsCommit(log.connection, () => guest.turn(commit))) commit();
+      } else if (effect.type === "closed") socket.end();
       else if (effect.type === "keep-alive") setKeepAlive(tcp, effect.options);
       else if (effect.type === "output" && socket.writable && !tcp.destroyed) {
         if (effect.hasCommitted && ports.occurs("postgres.resetAfterCommit", log.host)) tcp.resetAndDestroy();

@@ -4,6 +4,7 @@ import { volumeOf } from "../../files/prepare.ts";
 import type { Guest } from "../../guest.ts";
 import { databasePackages, installCommand } from "../../launch.ts";
 import type { HostPlan, Query, QueryResult } from "../../protocol.ts";
+import type { RedisData } from "../../races/stores/redis.ts";
 import type { RunState } from "../../run/run-state.ts";
 import { type Database, DatabaseSetupError } from "../database.ts";
 import { findPackage } from "../packages.ts";
@@ -47,6 +48,7 @@ class RedisDatabase implements Database {
   #server: RedisServer;
   #listener: Listener | undefined;
   #volume: object | undefined;
+  #onChange: Parameters<RedisData["onChange"]>[0] | undefined;
   /** What queries have chosen with SELECT. */
   #queriedDatabase = 0;
   /** What a crash would leave, if that is not everything. */
@@ -62,6 +64,16 @@ class RedisDatabase implements Database {
     this.#library = library;
     this.#settings = settings;
     this.#server = this.#createServer(undefined);
+  }
+
+  get redisData(): RedisData {
+    return {
+      keyspaces: this.#server.keyspaces,
+      nowMs: this.#library.nowMs,
+      onChange: (listener) => {
+        this.#onChange = listener;
+      },
+    };
   }
 
   start(guest: Guest): void {
@@ -154,7 +166,11 @@ class RedisDatabase implements Database {
   }
 
   #createServer(data: SavedData | undefined): RedisServer {
-    return new RedisServer(this.#library, this.#settings, data, (key) => {
+    return new RedisServer(this.#library, this.#settings, data, (database, event) => {
+      this.#onChange?.(database, event);
+      const { type, key } = event;
+      // The library evicts a key for no other reason.
+      if (type !== "evict" || key === undefined) return;
       const expired = wordText(key);
       this.#run.timeline.note(this.guest?.host.name ?? "", `expires the key ${expired}`, {
         isRoutine: true,

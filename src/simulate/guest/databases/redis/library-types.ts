@@ -57,6 +57,7 @@ export interface Keyspace {
   persist(key: Buffer): void;
   getType(key: Buffer): string | null;
   set(key: Buffer, value: Entry["value"], options: Pick<Entry, "expiresAt">): void;
+  delete(key: Buffer): boolean;
   entriesSnapshot(): Entry[];
 }
 

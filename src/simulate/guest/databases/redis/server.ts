@@ -63,7 +63,7 @@ export class RedisServer {
     library: Library,
     { password, persistence }: RedisSettings,
     saved: SavedData | undefined,
-    expired: (key: Buffer) => void,
+    onChange: (database: number, event: Mutation) => void,
   ) {
     const state = new library.core.RedisServerState({
       databaseCount,
@@ -72,10 +72,9 @@ export class RedisServer {
     });
     state.getLuaRuntime = () => library.lua;
     for (const [index, keyspace] of state.databases.entries()) {
-      avoidCopies(keyspace, ({ type, key }) => {
+      avoidCopies(keyspace, (event) => {
         this.changes += 1;
-        // The library evicts a key for no other reason.
-        if (type === "evict" && key !== undefined) expired(key);
+        onChange(index, event);
       });
       for (const entry of saved?.databases[index] ?? []) keyspace.set(entry.key, entry.value, entry);
     }
@@ -85,6 +84,10 @@ export class RedisServer {
     this.#executor = createExecutor(library, persistence, (name) => {
       this.#refused ??= name;
     });
+  }
+
+  get keyspaces(): readonly Keyspace[] {
+    return this.#state.databases;
   }
 
   connect(peer: Peer): Client {

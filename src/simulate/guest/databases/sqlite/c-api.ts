@@ -10,7 +10,7 @@ type OtherFunction =
   | ("open_v2" | "close_v2" | "exec" | "busy_timeout" | "limit" | "get_autocommit" | "db_filename")
   | ("errmsg" | "errstr" | "extended_errcode" | "total_changes")
   | ("prepare_v2" | "step" | "reset" | "finalize" | "sql" | "expanded_sql" | "clear_bindings")
-  | ("stmt_readonly" | "stmt_status" | "serialize" | "deserialize" | "set_authorizer")
+  | ("stmt_readonly" | "stmt_status" | "serialize" | "deserialize" | "set_authorizer" | "update_hook")
   | ("create_function" | "create_window_function" | "aggregate_context")
   | `bind_${Storage | "parameter_count" | "parameter_name"}`
   | `result_${Storage | "error"}`
@@ -63,6 +63,7 @@ export const openFlags = {
 
 export const switches = {
   foreignKeys: 1_002,
+  triggers: 1_003,
   defensive: 1_010,
   doubleQuotesInDml: 1_013,
   doubleQuotesInDdl: 1_014,

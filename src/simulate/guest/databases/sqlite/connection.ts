@@ -1,5 +1,5 @@
 /** A connection as both drivers use it. They add the checks of arguments and the conversions of values. */
-import { codes, type Pointer, type SqlValue, switches } from "./c-api.ts";
+import { codes, openFlags, type Pointer, type SqlValue, switches } from "./c-api.ts";
 import type { Engine } from "./engine.ts";
 import { Statement } from "./statement.ts";
 import type { FileOwner, OpenFile, Vfs } from "./vfs.ts";
@@ -77,6 +77,21 @@ export class Connection implements FileOwner {
 
   configure(name: keyof typeof switches, isOn: boolean): void {
     this.engine.api._wasm_db_config_ip(this.pointer, switches[name], Number(isOn), 0);
+  }
+
+  isConfigured(name: keyof typeof switches): boolean {
+    const { engine, pointer } = this;
+    const [, isOn] = engine.withOutputs((at) =>
+      engine.api._wasm_db_config_ip(pointer, switches[name], -1, at),
+    );
+    return isOn !== 0;
+  }
+
+  /** A connection to the same file, whose statements are not recorded. */
+  openAnother(): Connection {
+    const { record: _, ...options } = this.options;
+    const path = this.location("main") ?? options.path;
+    return new Connection(this.#vfs, { ...options, path, flags: openFlags.readWrite, busyTimeoutMs: 0 });
   }
 
   /** Compiles the first statement, if there is one. */

@@ -55,5 +55,7 @@ let vfs: Vfs | undefined;
 
 export function connect(options: Omit<ConnectionOptions, "name" | "record">): Connection {
   vfs ??= new Vfs(new Engine(simulator.module()), system);
-  return new Connection(vfs, { ...options, ...simulator.createLog(options.path) });
+  const connection = new Connection(vfs, { ...options, ...simulator.createLog(options.path) });
+  simulator.connected(connection);
+  return connection;
 }

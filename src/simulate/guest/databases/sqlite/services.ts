@@ -6,7 +6,7 @@ import { databasePackages } from "../../launch.ts";
 import type { Plan } from "../../protocol.ts";
 import { findPackage } from "../packages.ts";
 import { formatValue, StatementLog } from "../statement-log.ts";
-import type { ConnectionOptions, StatementOutcome } from "./connection.ts";
+import type { Connection, ConnectionOptions, StatementOutcome } from "./connection.ts";
 import { plainRow, plainValue, registerFile } from "./query.ts";
 
 export interface SqliteServices {
@@ -15,6 +15,7 @@ export interface SqliteServices {
   createLog(path: string): Pick<ConnectionOptions, "name" | "record">;
   /** Makes a file available to `sim.query`. */
   opened(path: string): void;
+  connected(connection: Connection): void;
   refuse(feature: string): never;
 }
 
@@ -43,7 +44,11 @@ function describeResult({ firstRows, rowCount, changes }: StatementOutcome, sql:
   return /^\s*(select|with)\b/i.test(sql) ? "no rows" : "ok";
 }
 
-export function createSqliteServices(plan: Plan, guest: Guest): SqliteServices {
+export function createSqliteServices(
+  plan: Plan,
+  guest: Guest,
+  connected: SqliteServices["connected"],
+): SqliteServices {
   const { host } = guest;
   let loaded: object | undefined;
   const module = (): object => {
@@ -52,6 +57,7 @@ export function createSqliteServices(plan: Plan, guest: Guest): SqliteServices {
   };
   return {
     module,
+    connected,
     opened: (path) => registerFile(guest, path, module()),
     refuse: (feature) => guest.refuse(feature),
     createLog(path) {

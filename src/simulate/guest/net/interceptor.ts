@@ -1,0 +1,20 @@
+/** Lets the search for races see the traffic of a run, and delay it. */
+
+/** One end of a TCP connection. The same object stands for it in every call. */
+export interface StreamEnd {
+  readonly host: string;
+  readonly localPort: number;
+  readonly peer: string;
+  /** Undefined at the end that has accepted the connection. */
+  readonly dialledPort: number | undefined;
+}
+
+/** A method that returns true must call `release` later, between two turns. It is not called again until then. */
+export interface Interceptor {
+  /** These bytes are about to leave. Releasing them offers them again, with whatever was written meanwhile. */
+  holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean;
+  /** These bytes have arrived, and the process is about to see them. */
+  holdsRead(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean;
+  /** PostgreSQL is about to commit for this connection of the statement log. */
+  holdsCommit(connection: string, release: () => void): boolean;
+}

@@ -1,0 +1,45 @@
+/** Decides which of two requests that are both running has sent a step. Only reports depend on it. */
+import type { Micros } from "../../../core/base/units.ts";
+import type { Trace } from "./points.ts";
+import { connectionOf, type Side, type Step } from "./steps.ts";
+
+export interface Candidate {
+  readonly side: Side;
+  readonly arrivedAt: Micros;
+  /** What it did in the serial runs. */
+  readonly traces: readonly Trace[];
+}
+
+/** @param earlier the steps of the run so far. */
+export function likelySide(
+  step: Step,
+  earlier: readonly Step[],
+  candidates: readonly Candidate[],
+): Side | undefined {
+  const onConnection = earlier.filter((one) => connectionOf(one) === connectionOf(step));
+  const control = onConnection.findLast((one) => one.control !== undefined);
+  if (step.kind === "postgres" && control?.control === "begin" && control.by !== undefined) return control.by;
+  const scored = candidates.map((candidate) => ({
+    candidate,
+    surprise: surpriseOf(step, earlier, candidate),
+  }));
+  return scored.sort((a, b) => a.surprise - b.surprise)[0]?.candidate.side;
+}
+
+/** Small if a serial run had this step after the candidate's last one, and after a similar time. */
+function surpriseOf(step: Step, earlier: readonly Step[], { side, arrivedAt, traces }: Candidate): number {
+  const last = earlier.findLast(({ by, control }) => by === side && control === undefined);
+  if (last !== undefined && last.event.end === undefined) return Number.MAX_SAFE_INTEGER;
+  const elapsed = step.event.at - (last?.event.at ?? arrivedAt);
+  const surprises = traces.flatMap((trace) => {
+    const steps = trace.steps.filter(({ control }) => control === undefined);
+    return steps.flatMap(({ shape, event }, i) => {
+      if (shape !== step.shape) return [];
+      const previous = steps[i - 1];
+      return previous?.shape === last?.shape
+        ? Math.abs(elapsed - (event.at - (previous?.event.at ?? trace.arrivedAt)))
+        : 1e12;
+    });
+  });
+  return Math.min(1e13, ...surprises);
+}

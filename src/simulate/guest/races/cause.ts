@@ -1,0 +1,96 @@
+/** Finds the stale read behind an anomaly, and the usual remedy for it. */
+import type { Anomaly } from "./judge.ts";
+import { commitOf, nameOf } from "./points.ts";
+import { otherSide, type SerialRun } from "./runner.ts";
+import { hasFoundNothing, resultOf, type Side, type Step } from "./steps.ts";
+
+export interface StaleRead {
+  readonly step: Step;
+  readonly side: Side;
+  readonly table: string;
+}
+
+/**
+ * A read of a table that the other request changed afterwards, by a request that went on to write. Of several, the
+ * best is one that has another result when the other request comes first.
+ */
+export function staleReadOf(
+  steps: readonly Step[],
+  held: Side,
+  serial: readonly SerialRun[],
+  { tables }: Anomaly,
+): StaleRead | undefined {
+  const candidates = steps.flatMap((step, i) => {
+    const { by: side } = step;
+    const lastWrite = steps.findLastIndex(({ by, writes }) => by === side && writes.length > 0);
+    if (side === undefined || step.locks.length > 0 || lastWrite < i) return [];
+    const own = steps.filter(({ by }) => by === side);
+    const { shape, nth } = nameOf(step, own);
+    const later = serial.find(({ first }) => first !== side)?.traces[side] ?? serial[0]?.traces.B;
+    const counterpart = later?.steps.filter((one) => one.shape === shape)[nth];
+    const isChanged = counterpart !== undefined && resultOf(counterpart) !== resultOf(step);
+    return step.reads.flatMap((table) => {
+      const write = steps.findLast((one) => one.by === otherSide[side] && one.writes.includes(table));
+      if (write === undefined || steps.indexOf(commitOf(write, steps)) < i) return [];
+      const actsLater = steps.indexOf(commitOf(steps[lastWrite] as Step, steps)) > steps.indexOf(write);
+      const score =
+        8 * Number(isChanged) +
+        4 * Number(tables.includes(table)) +
+        2 * Number(actsLater) +
+        Number(side === held);
+      return [{ step, side, table, score }];
+    });
+  });
+  return candidates.sort((a, b) => a.score - b.score).at(-1);
+}
+
+export function remedyOf(
+  anomaly: Anomaly,
+  steps: readonly Step[],
+  stale: StaleRead | undefined,
+  hasStalled: boolean,
+  callees: readonly string[],
+): string {
+  const failedWith = (pattern: RegExp): boolean => steps.some((step) => pattern.test(resultOf(step) ?? ""));
+  const hasCalls = anomaly.tables.some((table) =>
+    callees.some((host) => table === host || table === `${host} state`),
+  );
+  if (anomaly.kind === "crash")
+    return new Set(
+      steps.filter(({ by, writes }) => by !== undefined && writes.length > 0).map(({ event }) => event.to),
+    ).size > 1
+      ? "Record the intent in the same transaction as the data, and let a worker carry it out with an idempotency key (an outbox)."
+      : "Put these writes into one transaction.";
+  if (failedWith(/^ERROR 40P01/))
+    return "Lock rows in the same order in every transaction, such as by id, or retry after a deadlock.";
+  if (anomaly.kind !== "data" && failedWith(/^ERROR 23505|^SQLITE_CONSTRAINT_(UNIQUE|PRIMARYKEY)/))
+    return "The unique index protects the data. Handle its error, or use INSERT … ON CONFLICT.";
+  if (hasStalled)
+    return "A lock can expire while its holder runs. Make the write itself conditional on what was read, or use a lock of the database.";
+  if (anomaly.tables.some((table) => table.startsWith("a later ")))
+    return "The cache was filled with a value from before the write. Put a version into the key, or fill it under the writer's lock.";
+  if (stale === undefined)
+    return anomaly.kind === "data" ? "Put the writes of each request into one transaction." : "";
+  const { step, side, table } = stale;
+  if (hasCalls)
+    return "Claim the work with one conditional write before the call, and give the call an idempotency key.";
+  if (step.kind === "redis") return "Use one atomic command, such as INCR or SET … NX, or a Lua script.";
+  const write = steps
+    .slice(steps.indexOf(step))
+    .find(({ by, writes }) => by === side && writes.includes(table));
+  const exclusively =
+    step.kind === "sqlite"
+      ? "do the read and the write in one transaction, with no await between them"
+      : "read the row with SELECT … FOR UPDATE in the same transaction";
+  if (write?.shape.startsWith("update "))
+    return `Make the update atomic, with the check in its WHERE clause (SET n = n - 1 WHERE n > 0), or ${exclusively}.`;
+  if (write?.shape.startsWith("delete "))
+    return `Act only if the DELETE has removed a row, or ${exclusively}.`;
+  const isLookup =
+    (hasFoundNothing(step) || write === step) && !/ ([<>]=?|between|overlaps|&) /.test(step.shape);
+  if (write?.shape.startsWith("insert ") && isLookup)
+    return `Add a unique index on the columns of ${table} that the read checks, and handle the conflict.`;
+  return step.kind === "sqlite"
+    ? "Do the read and the write in one transaction, with no await between them."
+    : "Run both requests in SERIALIZABLE transactions and retry on error 40001, or first lock a row that both use with SELECT … FOR UPDATE.";
+}

@@ -1,0 +1,20 @@
+import type { ClientMachine } from "../run/client.ts";
+import type { RunState } from "../run/run-state.ts";
+import type { Data } from "./data.ts";
+import type { Gate } from "./gate.ts";
+import type { Secrets } from "./secrets.ts";
+import type { Service } from "./service.ts";
+import type { StepLog } from "./steps.ts";
+
+/** What the parts of a search share. */
+export interface Context {
+  readonly run: RunState;
+  readonly machine: ClientMachine;
+  readonly service: Service;
+  readonly data: Data;
+  readonly gate: Gate;
+  readonly log: StepLog;
+  readonly secrets: Secrets;
+  /** How processes of the service have exited during the present run of a pair. */
+  readonly exits: string[];
+}

@@ -1,0 +1,141 @@
+/** All data of a run, which can be compared with an earlier state and restored to it. */
+import { posix } from "node:path";
+import { type Micros, second } from "../../../core/base/units.ts";
+import { findDatabase } from "../databases/database.ts";
+import type { Connection } from "../databases/sqlite/connection.ts";
+import type { Guest } from "../guest.ts";
+import type { RunState } from "../run/run-state.ts";
+import type { Supervisor } from "../run/supervisor.ts";
+import { type Ask, PostgresStore } from "./stores/postgres.ts";
+import { RedisStore } from "./stores/redis.ts";
+import { SqliteStore } from "./stores/sqlite.ts";
+import { StandInStore } from "./stores/stand-in.ts";
+import type { Changes, Item, Row, Store } from "./stores/store.ts";
+import type { Task } from "./task.ts";
+
+interface Counted {
+  readonly store: Store;
+  readonly item: Item;
+  /** Negative for an item that was removed. Never 0. */
+  readonly count: number;
+}
+
+/** How the data differs from what it was when the watch began. */
+export type State = ReadonlyMap<string, Counted>;
+
+/** A lock that is held for this long belongs to a transaction that the service has abandoned. */
+const lockWaitMax: Micros = 30 * second;
+
+export class Data {
+  readonly stores: Store[] = [];
+  private readonly run: RunState;
+  private readonly sqliteStores = new Map<string, SqliteStore>();
+  /** As of the last `capture` or `restore`. */
+  private current = new Map<string, Counted>();
+
+  constructor(run: RunState) {
+    this.run = run;
+  }
+
+  sqliteConnected(guest: Guest, connection: Connection): void {
+    const path = connection.location("main");
+    const key = `${guest.host.name}:${path}`;
+    let store = this.sqliteStores.get(key);
+    if (store === undefined) {
+      const target = posix.basename(connection.options.path) || ":memory:";
+      store = new SqliteStore(target, this.sqliteStores.size === 0 ? "" : `${target}:`, path === null);
+      this.sqliteStores.set(key, store);
+    }
+    store.connected(guest, connection);
+  }
+
+  /** @param killService ends the transactions that block the search. */
+  *open(supervisors: ReadonlyMap<string, Supervisor>, killService: () => void): Task {
+    const { run, stores } = this;
+    const askOf =
+      (name: string, host: string): Ask =>
+      (statement, parameters, done) => {
+        let isDone = false;
+        const onResult: typeof done = (result) => {
+          isDone = true;
+          done(result);
+        };
+        findDatabase(name)?.query({ host, statement, parameters }, onResult, () =>
+          run.after(lockWaitMax, () => isDone || killService()),
+        );
+      };
+    for (const { name, database, standIn } of run.plan.hosts) {
+      const redisData = findDatabase(name)?.redisData;
+      if (redisData !== undefined) stores.push(new RedisStore(name, redisData));
+      if (standIn !== undefined) stores.push(new StandInStore(name, supervisors.get(name) as Supervisor));
+      if (database?.kind !== "postgres") continue;
+      const isFirst = !stores.some(({ kind }) => kind === "postgres");
+      stores.push(new PostgresStore(name, isFirst ? "" : `${name}:`, askOf(name, name)));
+      for (const other of yield* PostgresStore.databasesOf(askOf(name, name)))
+        stores.push(new PostgresStore(name, `${other}:`, askOf(name, `${name}:${other}`)));
+    }
+    yield* this.watch();
+  }
+
+  get hasNewFiles(): boolean {
+    return [...this.sqliteStores.values()].some((store) => !this.stores.includes(store));
+  }
+
+  /** Adds the SQLite files and the tables that have appeared since the last call. */
+  *watch(): Task {
+    this.stores.push(...[...this.sqliteStores.values()].filter((store) => !this.stores.includes(store)));
+    for (const store of this.stores) yield* store.watch();
+  }
+
+  *capture(): Task<State> {
+    for (const [index, store] of this.stores.entries()) {
+      const { removed, added } = yield* store.takeChanges();
+      for (const [items, change] of [
+        [removed, -1],
+        [added, 1],
+      ] as const)
+        for (const item of items) {
+          const key = `${index} ${item.id}`;
+          const count = (this.current.get(key)?.count ?? 0) + change;
+          if (count === 0) this.current.delete(key);
+          else this.current.set(key, { store, item, count });
+        }
+    }
+    return new Map(this.current);
+  }
+
+  *restore(target: State): Task {
+    const { removed, added } = difference(yield* this.capture(), target);
+    for (const store of this.stores) {
+      const own = (all: readonly Counted[]): Item[] =>
+        all.filter((one) => one.store === store).map(({ item }) => item);
+      yield* store.apply({ removed: own(removed), added: own(added) });
+    }
+    this.current = new Map(target);
+  }
+
+  *generateIdsFor(phase: "recording" | "replaying"): Task {
+    for (const store of this.stores) yield* store.generateIdsFor?.(phase) ?? [];
+  }
+}
+
+/** The rows that turn one state into another. A row may be in both lists. */
+export function changedRows(from: State, to: State): Changes<Row> {
+  const { removed, added } = difference(from, to);
+  const rowsOf = (all: readonly Counted[]): Row[] => all.flatMap(({ item }) => item.rows());
+  return { removed: rowsOf(removed), added: rowsOf(added) };
+}
+
+export function tablesOf({ removed, added }: Changes<Row>): Set<string> {
+  return new Set([...removed, ...added].map(({ table }) => table));
+}
+
+/** An item appears as often as it is removed or added. */
+function difference(from: State, to: State): Changes<Counted> {
+  const [removed, added]: [Counted[], Counted[]] = [[], []];
+  for (const [key, counted] of new Map([...from, ...to])) {
+    const change = (to.get(key)?.count ?? 0) - (from.get(key)?.count ?? 0);
+    for (let i = 0; i < Math.abs(change); i++) (change < 0 ? removed : added).push(counted);
+  }
+  return { removed, added };
+}

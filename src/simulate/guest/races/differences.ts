@@ -1,0 +1,75 @@
+/** Says in words how the data of one run differs from that of another. */
+import { type Cell, type Effect, generated, type MaskedRow, someTime, without } from "./effects.ts";
+
+const linesMax = 8;
+const rowsMax = 200;
+const cellsMax = 5;
+const valueCharsMax = 48;
+const uninformative = new Set(["null", "[]", "{}", '""', generated, someTime]);
+
+/** @param callees the stand-ins, whose rows are calls. */
+export function differences(actual: Effect, expected: Effect, callees: readonly string[]): string[] {
+  const [extra, missing] = [
+    without(actual, expected).slice(0, rowsMax),
+    without(expected, actual).slice(0, rowsMax),
+  ];
+  // A row that only one run has removed is present in the other.
+  const present = [...extra.filter(({ isAdded }) => isAdded), ...missing.filter(({ isAdded }) => !isAdded)];
+  const absent = [...missing.filter(({ isAdded }) => isAdded), ...extra.filter(({ isAdded }) => !isAdded)];
+  const lines = present.map((row) => {
+    const twin = takeSimilar(row, absent);
+    if (twin === undefined)
+      return `${row.table} ${callees.includes(row.table) ? "gets an extra call" : "has an extra row"}: ${summary(row.cells)}`;
+    const [has, lacks] = [unique(row, twin), unique(twin, row)];
+    const [key] = row.cells.filter(
+      (cell) => /^(id|key)$/.test(cell[0]) && !has.includes(cell) && !uninformative.has(cell[1]),
+    );
+    const subject = key === undefined ? row.table : `${row.table} (${shown([key])})`;
+    return `${subject} ${row.table.startsWith("a later ") ? "answers" : "has"} ${shown(has)} instead of ${shown(lacks)}`;
+  });
+  for (const { table, cells } of absent)
+    lines.push(`${table} ${callees.includes(table) ? "misses a call" : "lacks a row"}: ${summary(cells)}`);
+  const counted = [...new Set(lines)].map((line) => {
+    const times = lines.filter((other) => other === line).length;
+    return times === 1 ? line : `${line} (${times} times)`;
+  });
+  return counted.length <= linesMax
+    ? counted
+    : [...counted.slice(0, linesMax), `… and ${counted.length - linesMax} more`];
+}
+
+/** Two rows that differ in few columns are shown as one changed row. */
+function takeSimilar(row: MaskedRow, rows: MaskedRow[]): MaskedRow | undefined {
+  const distance = (other: MaskedRow): number =>
+    Math.max(unique(row, other).length, unique(other, row).length);
+  const limit = row.table.startsWith("a later ")
+    ? Number.POSITIVE_INFINITY
+    : Math.max(1, row.cells.length / 2);
+  const [best] = rows
+    .filter((other) => other.table === row.table && distance(other) <= limit)
+    .sort((a, b) => distance(a) - distance(b));
+  return best && rows.splice(rows.indexOf(best), 1)[0];
+}
+
+function unique(row: MaskedRow, other: MaskedRow): Cell[] {
+  const rest = other.cells.map(String);
+  return row.cells.filter((cell) => {
+    const at = rest.indexOf(String(cell));
+    return at < 0 || rest.splice(at, 1).length === 0;
+  });
+}
+
+function summary(cells: readonly Cell[]): string {
+  const informative = cells.filter(([, value]) => !uninformative.has(value));
+  return shown(informative.length > 0 ? informative : cells);
+}
+
+function shown(cells: readonly Cell[]): string {
+  const texts = cells
+    .slice(0, cellsMax)
+    .map(
+      ([path, value]) =>
+        `${path}=${value.length > valueCharsMax ? `${value.slice(0, valueCharsMax)}…` : value}`,
+    );
+  return [...texts, ...(cells.length > cellsMax ? ["…"] : [])].join(", ") || "nothing";
+}

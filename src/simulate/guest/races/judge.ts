@@ -1,0 +1,159 @@
+/** Compares the outcome of a trial with those of the serial runs. */
+import { areSame, type Effect, type Exclusion, Masks, without } from "./effects.ts";
+import type { RaceFinding } from "./results.ts";
+import type { Outcome, SerialRun } from "./runner.ts";
+import { isSuccess } from "./service.ts";
+import { resultOf, type Side } from "./steps.ts";
+import type { Changes, Row } from "./stores/store.ts";
+
+/** An outcome that would have been right. */
+export interface Expected {
+  readonly order: string;
+  readonly statuses: readonly number[];
+  readonly effect: Effect;
+}
+
+export interface Anomaly {
+  readonly kind: RaceFinding["kind"];
+  readonly effect: Effect;
+  readonly expected: readonly Expected[];
+  /** Those in which it differs from the nearest of them. */
+  readonly tables: readonly string[];
+}
+
+const sides = ["A", "B"] as const;
+
+export class Judge {
+  readonly masks: Masks;
+  private readonly serial: readonly SerialRun[];
+  private readonly isDouble: boolean;
+  private readonly omitsExpiring: boolean;
+
+  /**
+   * @param serial at least two runs of each order.
+   * @param repeats runs of one trial. What differs between them is masked too.
+   * @param omitsExpiring for a trial during which Redis keys may have expired.
+   */
+  constructor(
+    serial: readonly SerialRun[],
+    repeats: readonly Outcome[],
+    isDouble: boolean,
+    isExcluded: Exclusion,
+    omitsExpiring = false,
+  ) {
+    this.serial = serial;
+    this.isDouble = isDouble;
+    this.omitsExpiring = omitsExpiring;
+    const orders = sides.map((side) => serial.filter(({ first }) => first === side));
+    const groups = [...orders, repeats].map((runs) => runs.map(observed));
+    this.masks = new Masks([...groups, ...orders.map((runs) => runs.map(({ alone }) => alone))], isExcluded);
+  }
+
+  /** Why equal serial runs differ. Undefined if they do not. */
+  instability(): string | undefined {
+    for (const run of this.serial) {
+      const first = this.serial.find((other) => other.first === run.first) as SerialRun;
+      if (this.statusesOf(run) !== this.statusesOf(first))
+        return `equal runs answered ${statusText(first)}, and then ${statusText(run)}`;
+      const tables = differingTables(this.effectOf(first), this.effectOf(run));
+      if (tables.length > 0) return `equal runs left different rows in ${tables.join(", ")}`;
+    }
+    return undefined;
+  }
+
+  areEqual(one: Outcome, other: Outcome): boolean {
+    return (
+      this.statusesOf(one) === this.statusesOf(other) && areSame(this.effectOf(one), this.effectOf(other))
+    );
+  }
+
+  /** @returns undefined if a serial order explains the outcome. */
+  interleaving(trial: Outcome): Anomaly | undefined {
+    const { serial } = this;
+    const effect = this.effectOf(trial);
+    const expected = sides.flatMap((side) => {
+      const run = serial.find(({ first }) => first === side);
+      const order = side === "A" ? "A then B" : "B then A";
+      return run === undefined
+        ? []
+        : [{ order, statuses: sides.map((one) => run.answers[one].status), effect: this.effectOf(run) }];
+    });
+    const anomaly = (kind: Anomaly["kind"]): Anomaly => ({
+      kind,
+      effect,
+      expected,
+      tables: nearestDifference(effect, expected),
+    });
+    if (trial.exits.length > 0 && serial.every(({ exits }) => exits.length === 0)) return anomaly("exit");
+    if (serial.some((run) => this.areEqual(run, trial))) return undefined;
+    const hasError = sides.some((side) => isError(trial.answers[side].status));
+    if (this.isRefusal(trial)) {
+      // The database has asked the client to try again, which is how a stricter isolation level works.
+      const isRetryable = trial.steps.some((step) => /^ERROR 40001/.test(resultOf(step) ?? ""));
+      return hasError && !isRetryable ? anomaly("error") : undefined;
+    }
+    if (!expected.some((one) => areSame(one.effect, effect))) return anomaly("data");
+    return anomaly(hasError ? "error" : "response");
+  }
+
+  /** @returns undefined if the data is that of no execution, of one, or of two. */
+  crash(trial: Outcome): Anomaly | undefined {
+    const [run] = this.serial as [SerialRun];
+    const effect = this.effectOf(trial, trial.changes);
+    const expected = [
+      { order: "one execution", statuses: [run.answers.A.status], effect: this.effectOf(run, run.alone) },
+      {
+        order: "two executions",
+        statuses: sides.map((side) => run.answers[side].status),
+        effect: this.effectOf(run, run.changes),
+      },
+    ];
+    const isRefused = effect.length === 0 && !isSuccess(trial.answers.B.status);
+    if (isRefused || expected.some((one) => areSame(one.effect, effect))) return undefined;
+    return { kind: "crash", effect, expected, tables: nearestDifference(effect, expected) };
+  }
+
+  /** A request that fails and leaves nothing behind did not run. It may still have counted towards a rate limit. */
+  private isRefusal(trial: Outcome): boolean {
+    const lasting = (changes: Changes<Row>): Effect =>
+      this.masks.effectOf(changes).filter(({ expires }) => !expires);
+    const survivors = sides.filter((side) => isSuccess(trial.answers[side].status));
+    const explains = ({ first, alone, answers }: SerialRun): boolean =>
+      areSame(lasting(alone), lasting(trial.changes)) &&
+      survivors.every((side: Side) => (this.isDouble || side === first) && isSuccess(answers[first].status));
+    if (survivors.length === 0 && lasting(trial.changes).length === 0) return true;
+    return survivors.length === 1 && this.serial.some(explains);
+  }
+
+  private effectOf(outcome: Outcome, changes: Changes<Row> = observed(outcome)): Effect {
+    return this.masks.effectOf(changes).filter(({ expires }) => !(expires && this.omitsExpiring));
+  }
+
+  /** All successes count as equal: 202 may only mean that the other request is still running. */
+  private statusesOf({ answers }: Outcome): string {
+    const statuses = sides.map((side) => (isSuccess(answers[side].status) ? 200 : answers[side].status));
+    return `${this.isDouble ? statuses.sort() : statuses}`;
+  }
+}
+
+function isError(status: number): boolean {
+  return status === 0 || status >= 500;
+}
+
+function statusText({ answers }: Outcome): string {
+  return sides.map((side) => answers[side].status || "nothing").join(" and ");
+}
+
+function observed({ changes, probed }: Outcome): Changes<Row> {
+  return { removed: changes.removed, added: [...changes.added, ...probed] };
+}
+
+function differingTables(one: Effect, other: Effect): string[] {
+  return [...new Set([...without(one, other), ...without(other, one)].map(({ table }) => table))].sort();
+}
+
+function nearestDifference(effect: Effect, expected: readonly Expected[]): string[] {
+  const distance = (other: Effect): number => without(effect, other).length + without(other, effect).length;
+  const [nearest] = [...expected].sort((a, b) => distance(a.effect) - distance(b.effect));
+  return differingTables(effect, nearest?.effect ?? []);
+}

@@ -1,0 +1,96 @@
+/** Where to interrupt a request. One interruption for each run finds nearly all races between two requests. */
+import type { Micros } from "../../../core/base/units.ts";
+import { conflicts, connectionOf, type Side, type Step, touched } from "./steps.ts";
+
+/** What one request did in a serial run. */
+export interface Trace {
+  /** Those before its response. */
+  readonly steps: readonly Step[];
+  /** When its last byte reached the service. */
+  readonly arrivedAt: Micros;
+  readonly duration: Micros;
+}
+
+/** Connection setup and workers shift a step's position, so it is named by its shape and its occurrence. */
+export interface StepName {
+  readonly shape: string;
+  readonly nth: number;
+}
+
+/** The request `side` is interrupted after one of its steps. */
+export type Point = { readonly side: Side; readonly after: StepName } & (
+  | /** The next bytes that `from` sends to `to` are held. */
+  { readonly holds: "write"; readonly from: string; readonly to: string }
+  /** The step's reply is held, or its own commit. */
+  | { readonly holds: "reply" | "commit" }
+  /** Nothing passes the network before its next step, so the other request is timed to arrive this much later. */
+  | { readonly holds: "nothing"; readonly offset: Micros }
+);
+
+/** A loop repeats a statement, and its later turns show nothing new. */
+const occurrencesMax = 3;
+const offsetsMax = 3;
+
+/** @param hidden the tables that its requests change without naming them, through triggers, cascades or functions. */
+export function relevantSteps({ steps }: Trace, hidden: readonly string[]): Step[] {
+  const mayHide = ({ kind, writes, shape }: Step): boolean =>
+    (kind === "postgres" || kind === "sqlite") &&
+    (writes.length > 0 || /^(call|select [\w\s."*]+\()/.test(shape));
+  return steps
+    .map((step) => (mayHide(step) ? { ...step, writes: [...step.writes, ...hidden] } : step))
+    .filter((step) => touched(step).length > 0 || step.control === "commit");
+}
+
+export function nameOf(step: Step, steps: readonly Step[]): StepName {
+  const { shape } = step;
+  return { shape, nth: steps.slice(0, steps.indexOf(step)).filter((one) => one.shape === shape).length };
+}
+
+/**
+ * Holds the request between a step that conflicts with the other request and a later one that does, or a commit.
+ * @param others the other request's steps, in each order.
+ */
+export function pointsOf(
+  side: Side,
+  { steps, arrivedAt }: Pick<Trace, "steps" | "arrivedAt">,
+  others: readonly Pick<Trace, "steps" | "arrivedAt">[],
+): Point[] {
+  const theirs = others.flatMap((trace) => trace.steps);
+  const isShared = (step: Step): boolean => theirs.some((other) => conflicts(step, other));
+  const first = steps.findIndex(isShared);
+  return steps.flatMap((step, i): Point[] => {
+    const next = steps[i + 1];
+    const at = { side, after: nameOf(step, steps) };
+    if (first < 0 || i < first || at.after.nth >= occurrencesMax) return [];
+    // A statement that reads and writes can miss what another one has not committed yet.
+    const commitsItself = step.kind === "postgres" && step.reads.length > 0 && step.writes.length > 0;
+    const own: Point[] =
+      commitsItself && isShared(step) && !isInTransaction(step, steps) ? [{ ...at, holds: "commit" }] : [];
+    if (next === undefined || !(next.control === "commit" || isShared(next))) return own;
+    // Requests share their connection to Redis, so a command that is held would hold those of the other request.
+    const canHoldNext = next.kind !== "sqlite" && (next.kind !== "redis" || step.kind === "sqlite");
+    if (canHoldNext) return [...own, { ...at, holds: "write", from: next.event.host, to: next.event.to }];
+    if (step.kind !== "sqlite") return [...own, { ...at, holds: "reply" }];
+    if (next.event.at === step.event.at) return [];
+    const middle = (step.event.at + next.event.at) / 2 - arrivedAt;
+    const times = others.flatMap((trace) =>
+      trace.steps
+        .filter((other) => steps.some((one) => conflicts(one, other)))
+        .map(({ event }) => event.at - trace.arrivedAt),
+    );
+    return [...new Set(times)]
+      .slice(0, offsetsMax)
+      .map((time) => ({ ...at, holds: "nothing", offset: Math.round(middle - time) }));
+  });
+}
+
+/** The commit that makes a step visible, or the step itself. */
+export function commitOf(step: Step, steps: readonly Step[]): Step {
+  const later = steps.slice(steps.indexOf(step) + 1);
+  const control = later.find((one) => one.control !== undefined && connectionOf(one) === connectionOf(step));
+  return control === undefined || control.control === "begin" ? step : control;
+}
+
+function isInTransaction(step: Step, steps: readonly Step[]): boolean {
+  return commitOf(step, steps) !== step;
+}

@@ -1,0 +1,144 @@
+/** Runs the user's script, and records each request on the wire, with the state before it and its steps. */
+import { type Micros, second } from "../../../core/base/units.ts";
+import { requestLine } from "../net/http-log.ts";
+import type { StreamEnd } from "../net/interceptor.ts";
+import { clientName } from "../run/timeline.ts";
+import { decodeRecord } from "../tls/handshake.ts";
+import type { Context } from "./context.ts";
+import { changedRows, type State, tablesOf } from "./data.ts";
+import { type HttpRequest, MessageReader } from "./http-message.ts";
+import { routeOf } from "./names.ts";
+import { responseWithin } from "./service.ts";
+import { quietMin, type Step } from "./steps.ts";
+import { type Task, until } from "./task.ts";
+
+export interface Recorded {
+  /** Its position in the script, from 0. */
+  readonly index: number;
+  readonly request: HttpRequest;
+  readonly route: string;
+  /** 0 if it got no response, or one that never ends. Such a request is not replayed. */
+  readonly status: number;
+  /** The data before it. */
+  readonly base: State;
+  /** Those before its response. */
+  readonly steps: readonly Step[];
+  /** The tables that changed, including by work after its response. */
+  readonly changed: ReadonlySet<string>;
+  /** After this long without a step, that work is over. */
+  readonly quiet: Micros;
+}
+
+export interface ScriptFailure {
+  readonly kind: "client" | "timeout";
+  readonly message: string;
+  readonly detail: string;
+}
+
+interface Exchange {
+  readonly request: MessageReader;
+  response?: MessageReader;
+}
+
+/** Work that follows a response is noticed if it pauses for less than this. */
+const recordingQuiet: Micros = second;
+const headBytesMax = 16_384;
+
+export class Recorder {
+  private readonly context: Context;
+  /** The connections whose next request is held until the one before it has settled. */
+  private readonly waiting: { readonly end: StreamEnd; readonly release: () => void }[] = [];
+  /** The latest request that was let through on each connection. */
+  private readonly exchanges = new Map<StreamEnd, Exchange>();
+  private readonly secure = new Set<StreamEnd>();
+
+  constructor(context: Context) {
+    this.context = context;
+  }
+
+  /** @param count stops the script after so many requests. */
+  *record(count: number = Number.POSITIVE_INFINITY): Task<Recorded[] | ScriptFailure> {
+    const { run, gate, machine } = this.context;
+    const recorded: Recorded[] = [];
+    let end: "returned" | ScriptFailure | undefined;
+    gate.rules = {
+      holdsWrite: (...write) => this.holdsWrite(...write),
+      holdsRead: (stream, bytes) => {
+        this.exchanges.get(stream)?.response?.push(bytes);
+        return false;
+      },
+    };
+    const stop = machine.runScript(
+      () => {
+        end ??= "returned";
+      },
+      (message, detail) => {
+        end ??= { kind: "client", message: message.replace("The client", "The script"), detail };
+      },
+    );
+    while (end === undefined && recorded.length < count) {
+      const { clientWithin } = run.plan;
+      if (!(yield* until(run, clientWithin, () => end !== undefined || this.waiting.length > 0))) {
+        const message = `The script has neither returned nor sent a request for ${clientWithin / second} s`;
+        end = { kind: "timeout", message, detail: "Give each wait a timeout, or raise `timeoutSeconds`." };
+      }
+      const next =
+        end === undefined
+          ? yield* this.recordNext(recorded.length, () => typeof end === "object")
+          : undefined;
+      if (next !== undefined) recorded.push(next);
+    }
+    stop();
+    gate.rules = {};
+    return typeof end === "object" ? end : recorded;
+  }
+
+  private *recordNext(index: number, hasFailed: () => boolean): Task<Recorded | undefined> {
+    const { run, data, log, secrets } = this.context;
+    const { end, release } = this.waiting.shift() as Recorder["waiting"][number];
+    const base = yield* data.capture();
+    const exchange: Exchange = { request: new MessageReader() };
+    this.exchanges.set(end, exchange);
+    log.clear();
+    log.attribute = () => "A";
+    release();
+    // The script has already given up on it.
+    if (exchange.response === undefined) return undefined;
+    const { request: sent, response } = exchange;
+    yield* until(run, responseWithin, () => response.status !== undefined || hasFailed());
+    const [respondedAt, steps] = [run.now, log.steps.filter(({ by }) => by !== undefined)];
+    const [method = "", path = ""] = sent.startLine.split(" ");
+    const target = { host: end.peer, port: end.dialledPort ?? 0, isTls: this.secure.has(end) };
+    const request = { ...target, method, path, headers: sent.headers, body: sent.body };
+    secrets.learn(request.headers, `${path} ${request.body.toString()}`);
+    yield* log.settle(recordingQuiet);
+    secrets.learn(response.headers, response.body.toString());
+    const changed = tablesOf(changedRows(base, yield* data.capture()));
+    // A service may open its database, or create its tables, when it gets its first request.
+    if (data.hasNewFiles || log.steps.some(({ shape }) => /\bcreate (\w+ )?table\b/i.test(shape)))
+      yield* data.watch();
+    const later = log.steps.filter(({ by, event }) => by !== undefined && event.at >= respondedAt);
+    const pauses = later.map(({ event }, i) => event.at - (later[i - 1]?.event.at ?? respondedAt));
+    const quiet = quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);
+    const status = response.isEndless || !sent.isComplete ? 0 : (response.status ?? 0);
+    return { index, request, route: routeOf(request), status, base, steps, changed, quiet };
+  }
+
+  private holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean {
+    if (end.host !== clientName || !this.context.service.includes(end.peer)) return false;
+    const record = decodeRecord(bytes);
+    if (typeof record === "object") {
+      this.secure.add(end);
+      return record.rest.length > 0 && this.holdsWrite(end, record.rest, release);
+    }
+    const head = Buffer.from(bytes.subarray(0, headBytesMax)).toString("latin1");
+    const [, method] = requestLine.exec(head) ?? [];
+    const exchange = this.exchanges.get(end);
+    if (exchange?.request.isComplete === false) {
+      exchange.response ??= new MessageReader(method ?? "");
+      exchange.request.push(bytes);
+      return false;
+    }
+    return method !== undefined && this.waiting.push({ end, release }) > 0;
+  }
+}

@@ -1,0 +1,78 @@
+/** What a search for races reports. All of it is plain JSON data, with credentials masked. */
+
+/** One of the requests of a finding. */
+export interface RaceRequest {
+  readonly side: "A" | "B";
+  readonly host: string;
+  readonly method: string;
+  readonly path: string;
+  /** Truncated, like `response`. */
+  readonly body: string;
+  /** Where it comes from, such as `request 3, as the user of request 1`. */
+  readonly origin: string;
+  /** 0 if it received no response. */
+  readonly status: number;
+  readonly response: string;
+}
+
+/** A statement, a Redis command or a call to another host. */
+export interface RaceStep {
+  readonly side: "A" | "B";
+  readonly text: string;
+  readonly result: string;
+  /** Whether the other request changed what it read, and it acted on the old value. */
+  readonly isStale: boolean;
+}
+
+/** An outcome that no serial order of the requests has. */
+export interface RaceFinding {
+  /** The same in every search, so that `accept` and `only` can name it. */
+  readonly name: string;
+  /**
+   * - `data`: the databases, or the calls to stand-ins, differ.
+   * - `exit`: a process of the service exits.
+   * - `crash`: after a crash and a retry, the data is that of neither one execution nor two.
+   * - `response`: the data is right, but the statuses differ. This is a note, which fails no test.
+   * - `error`: the data is right, but a request fails with a status of 500 or more. This is a note too.
+   */
+  readonly kind: "data" | "exit" | "crash" | "response" | "error";
+  /** After a crash, B is the retry of A. */
+  readonly requests: readonly RaceRequest[];
+  /** What it takes besides the interleaving, such as a stall. May be empty. */
+  readonly condition: string;
+  /** The outcomes that would be right, and how the data differs from each. */
+  readonly expected: readonly {
+    readonly order: string;
+    readonly statuses: readonly number[];
+    readonly differences: readonly string[];
+  }[];
+  /** In the order in which they were sent. */
+  readonly steps: readonly RaceStep[];
+  /** The usual fix. Empty if the pattern is not clear. */
+  readonly remedy: string;
+  /** Further routes that show the same cause when they are paired with this one. */
+  readonly alsoWith: readonly string[];
+}
+
+export interface RaceResult {
+  /** The most serious first. */
+  readonly findings: readonly RaceFinding[];
+  /** The requests that the script sent to the service. */
+  readonly requests: number;
+  readonly pairs: {
+    /** Those that were interleaved at least once, and judged. */
+    readonly tried: number;
+    /** Those that cannot affect each other, cannot both succeed, or repeat other pairs. */
+    readonly skipped: number;
+    /** Those whose serial runs could not be repeated, each with the reason. */
+    readonly notJudged: readonly string[];
+    /** Those that the search did not reach before it was stopped. */
+    readonly remaining: number;
+  };
+  /** The runs in which requests were interleaved, or the service was killed. */
+  readonly trials: number;
+  /** The columns and tables that vary by themselves, so that their values were not compared. */
+  readonly masked: readonly string[];
+  /** What the search could not cover. */
+  readonly warnings: readonly string[];
+}

@@ -1,0 +1,256 @@
+/** Records the script, and examines its pairs. State in memory gets up to two more chances. */
+import type { RacePlan } from "../protocol.ts";
+import { Caches } from "./caches.ts";
+import type { Context } from "./context.ts";
+import { changedRows, type State, tablesOf } from "./data.ts";
+import { Examination, type Ledger, laterEffects, type Verdict } from "./examination.ts";
+import { Exclusions } from "./exclusions.ts";
+import { Findings } from "./findings.ts";
+import { credentialsOf, type PairPlan, planPairs } from "./pairs.ts";
+import { type Recorded, Recorder, type ScriptFailure } from "./recorder.ts";
+import type { RaceResult } from "./results.ts";
+import { type Pair, Runner } from "./runner.ts";
+import { credentialHeader } from "./secrets.ts";
+import { isSuccess } from "./service.ts";
+import { quietMin } from "./steps.ts";
+import type { Task } from "./task.ts";
+
+/** A pair, or with `isCrash` one request and its retry. */
+type Job = PairPlan & { readonly isCrash?: boolean };
+
+/** A limit that is further away than this is not reached. */
+const repeatsMax = 10;
+
+export class Search {
+  readonly warnings: string[] = [];
+  private readonly context: Context;
+  private readonly plan: RacePlan;
+  private readonly onProgress: () => void;
+  private readonly deadline: number;
+  private readonly exclusions: Exclusions;
+  private readonly ledger: Ledger;
+  /** The first recording, which is complete, and the latest, which may have been stopped early. */
+  private script: readonly Recorded[] = [];
+  private recording: readonly Recorded[] = [];
+  private caches = new Caches([]);
+  private origin: State = new Map();
+  /** Every job that has been planned is in `open`, or counted as tried, skipped or not judged. */
+  private readonly open = new Set<Job>();
+  private tried = 0;
+  private skipped = 0;
+  private readonly notJudged: string[] = [];
+
+  /** @param startedAt the real time at which the budget began. */
+  constructor(context: Context, plan: RacePlan, startedAt: number, onProgress: () => void) {
+    this.context = context;
+    this.plan = plan;
+    this.onProgress = onProgress;
+    this.deadline = startedAt + (plan.budgetMs ?? Number.POSITIVE_INFINITY);
+    this.exclusions = new Exclusions(plan.ignore);
+    const callees = context.run.plan.hosts.filter(({ standIn }) => standIn).map(({ name }) => name);
+    const { isExcluded } = this.exclusions;
+    this.ledger = {
+      findings: new Findings(callees),
+      isExcluded,
+      masked: new Set(),
+      only: plan.only,
+      trials: 0,
+    };
+  }
+
+  get findingsVersion(): number {
+    return this.ledger.findings.version;
+  }
+
+  get result(): RaceResult {
+    const { tried, skipped, notJudged, ledger } = this;
+    return {
+      findings: ledger.findings.all,
+      requests: this.script.length,
+      pairs: { tried, skipped, notJudged: [...new Set(notJudged)], remaining: this.open.size },
+      trials: ledger.trials,
+      masked: [...this.exclusions.automatic, ...ledger.masked]
+        .filter((name) => !name.startsWith("a later "))
+        .sort(),
+      warnings: this.warnings,
+    };
+  }
+
+  /** @param isSearching called once the script has succeeded. */
+  *run(isSearching: () => void): Task<ScriptFailure | undefined> {
+    const { data, log } = this.context;
+    const beforeIdle = yield* data.capture();
+    yield* log.watchIdle();
+    this.origin = yield* data.capture();
+    const recording = yield* new Recorder(this.context).record();
+    if (!Array.isArray(recording)) return recording;
+    isSearching();
+    this.script = this.recording = recording;
+    yield* data.generateIdsFor("replaying");
+    this.caches = new Caches(recording);
+    const written = new Set(recording.flatMap(({ steps }) => steps.flatMap(({ writes }) => writes)));
+    const background = [...tablesOf(changedRows(beforeIdle, this.origin))].filter(
+      (table) => !written.has(table),
+    );
+    for (const table of [...background, ...this.caches.tables]) this.exclusions.automatic.add(table);
+    const pairs = planPairs(recording, new Set(background));
+    const plain = pairs.filter(({ as, isAtLimit }) => as === undefined && !isAtLimit);
+    this.skipped = (recording.length * (recording.length + 1)) / 2 - plain.length;
+    for (const pair of pairs) this.enqueue(pair);
+
+    const reasons = new Map<Job, string>();
+    for (const job of this.open) if (!this.isOver) yield* this.attempt(job, false, reasons);
+    if (data.stores.every(({ isInMemory }) => !isInMemory)) {
+      yield* this.retryWithNewRecordings(reasons);
+      for (const pair of plain)
+        if (this.plan.crashes && this.mayCrash(pair)) this.enqueue({ ...pair, isCrash: true });
+      yield* this.retryWithRestarts(reasons);
+    } else if (this.plan.crashes)
+      this.warnings.push("No crash was tried, because a database is in the service's memory.");
+    for (const job of this.isOver ? [] : this.open)
+      this.giveUp(job, reasons.get(job) ?? "the script cannot be run again");
+    if (!this.isOver && this.plan.only === undefined) this.warnings.push(...this.exclusions.warnings());
+    return undefined;
+  }
+
+  private get isOver(): boolean {
+    return performance.now() > this.deadline || (this.plan.only !== undefined && this.findingsVersion > 0);
+  }
+
+  private enqueue(job: Job): void {
+    const { only } = this.plan;
+    const isWanted =
+      only === undefined || [job.a, job.b].some((index) => only.includes(`${this.script[index]?.route}`));
+    if (isWanted) this.open.add(job);
+    else this.skipped += 1;
+  }
+
+  private mayCrash({ a, b }: PairPlan): boolean {
+    const { status, steps } = this.script[a] as Recorded;
+    return a === b && isSuccess(status) && laterEffects(steps).length > 0;
+  }
+
+  /** A new recording renews what has expired, and what the service keeps in memory, such as sessions. */
+  private *retryWithNewRecordings(reasons: Map<Job, string>): Task {
+    const hopeless = new Set<number>();
+    // Each recording stops after the pair, in case the script logs out. It then serves the earlier pairs too.
+    for (const job of [...this.open].sort((x, y) => y.b - x.b || y.a - x.a)) {
+      if (this.isOver || hopeless.has(job.a) || hopeless.has(job.b)) continue;
+      if (this.recording !== this.script && (yield* this.attempt(job, false, reasons))) continue;
+      if (!(yield* this.recordAgain(job.b + 1))) return;
+      if (!(yield* this.attempt(job, false, reasons)) && job.a === job.b) hopeless.add(job.a);
+    }
+  }
+
+  private *retryWithRestarts(reasons: Map<Job, string>): Task {
+    if (this.open.size === 0 || this.isOver || !(yield* this.recordAgain(this.script.length))) return;
+    const hopeless = new Map<number, string>();
+    for (const job of this.open) {
+      if (this.isOver) return;
+      const known = hopeless.get(job.a) ?? hopeless.get(job.b);
+      if (known === undefined && (yield* this.attempt(job, true, reasons))) continue;
+      const reason = known ?? reasons.get(job) ?? "";
+      if (job.a === job.b && job.as === undefined && !job.isAtLimit) hopeless.set(job.a, reason);
+      this.giveUp(job, reason);
+    }
+  }
+
+  /** @returns whether the script has sent the same requests as before. */
+  private *recordAgain(count: number): Task<boolean> {
+    const { data, service, log } = this.context;
+    yield* service.start();
+    yield* data.restore(this.origin);
+    service.kill();
+    yield* service.start();
+    yield* log.settle(quietMin);
+    yield* data.restore(this.origin);
+    yield* data.generateIdsFor("recording");
+    const recording = yield* new Recorder(this.context).record(count);
+    yield* data.generateIdsFor("replaying");
+    const isAlike = ({ index, request, status }: Recorded): boolean =>
+      request.method === this.script[index]?.request.method && status === this.script[index].status;
+    if (!Array.isArray(recording) || recording.length < count || !recording.every(isAlike)) return false;
+    this.recording = recording;
+    this.caches = new Caches(recording);
+    return true;
+  }
+
+  /** @returns false if the job stays open. */
+  private *attempt(job: Job, restarts: boolean, reasons: Map<Job, string>): Task<boolean> {
+    const verdict = yield* this.examine(job, restarts);
+    if (verdict.type === "unrepeatable") reasons.set(job, verdict.reason);
+    else {
+      this.open.delete(job);
+      this[verdict.type] += 1;
+    }
+    this.onProgress();
+    return verdict.type !== "unrepeatable";
+  }
+
+  private giveUp(job: Job, reason: string): void {
+    const name = (index: number): string => `${this.script[index]?.route} (request ${index + 1})`;
+    const variant = job.isCrash
+      ? "with a crash"
+      : job.isAtLimit
+        ? "twice, at its limit"
+        : job.as === undefined
+          ? "twice"
+          : `twice, once as the user of request ${job.as + 1}`;
+    this.notJudged.push(`${name(job.a)} ${job.a === job.b ? variant : `with ${name(job.b)}`}: ${reason}`);
+    this.open.delete(job);
+  }
+
+  private *examine(job: Job, restarts: boolean): Task<Verdict> {
+    if (job.b >= this.recording.length)
+      return { type: "unrepeatable", reason: "the script cannot be run again" };
+    let pair = this.pairOf(job, restarts);
+    if (job.isAtLimit) {
+      const limit = yield* new Runner(this.context, pair).stateAtLimit(repeatsMax);
+      if (limit === "unrepeatable")
+        return { type: limit, reason: `${pair.recorded.A.route} was refused when it was repeated` };
+      if (limit === undefined) return { type: "skipped" };
+      pair = {
+        ...pair,
+        base: limit.base,
+        origins: { ...pair.origins, A: `${pair.origins.A}, after ${limit.repeats} of the same` },
+      };
+    }
+    const examination = new Examination(this.context, pair, job.from === job.a ? "A" : "B", this.ledger);
+    const verdict = yield* job.isCrash ? examination.crash() : examination.interleave();
+    // B may need what the script did before it. From that state, A is a repetition.
+    const early = examination.serial.find(({ first }) => first === "B");
+    const shapesOf = (steps: Recorded["steps"]): string =>
+      `${new Set(steps.flatMap(({ writes }) => writes)).size}`;
+    const isPremature =
+      early &&
+      (!isSuccess(early.answers.B.status) ||
+        shapesOf(early.traces.B.steps) !== shapesOf(pair.recorded.B.steps));
+    if (verdict.type !== "unrepeatable" && job.from !== job.b && isPremature)
+      this.enqueue({ ...job, from: job.b });
+    return verdict;
+  }
+
+  private pairOf({ a, b, from, as, isCrash }: Job, restarts: boolean): Pair {
+    const at = (index: number): Recorded => this.recording[index] as Recorded;
+    const { request } = at(b);
+    const headers =
+      as === undefined
+        ? request.headers
+        : [...request.headers.filter(([name]) => !credentialHeader.test(name)), ...credentialsOf(at(as))];
+    const isSameHost = request.host === at(a).request.host && !isCrash;
+    const host = isSameHost ? this.context.service.otherInstanceOf(request.host) : request.host;
+    const user = as === undefined ? "" : `, as the user of request ${as + 1}`;
+    return {
+      recorded: { A: at(a), B: at(b) },
+      requests: { A: at(a).request, B: { ...request, host, headers } },
+      origins: {
+        A: `request ${a + 1}${from === a ? "" : `, again before request ${b + 1}`}`,
+        B: `request ${b + 1}${user}`,
+      },
+      isDouble: a === b && as === undefined,
+      base: at(from).base,
+      probes: this.caches.probesFor(at(a), at(b)),
+      restarts,
+    };
+  }
+}

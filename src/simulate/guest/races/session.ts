@@ -1,0 +1,91 @@
+/** Joins a search for races to the run that it takes place in. */
+import type { Guest } from "../guest.ts";
+import type { RacePlan, RaceProgress, RunOutcome } from "../protocol.ts";
+import type { ClientMachine } from "../run/client.ts";
+import type { RunState } from "../run/run-state.ts";
+import type { Supervisor } from "../run/supervisor.ts";
+import { clientName } from "../run/timeline.ts";
+import type { Context } from "./context.ts";
+import { Data } from "./data.ts";
+import { Gate } from "./gate.ts";
+import { Search } from "./search.ts";
+import { Secrets } from "./secrets.ts";
+import { Service } from "./service.ts";
+import { StepLog } from "./steps.ts";
+import { StoreError } from "./stores/store.ts";
+import { resultOf, sleep, startTask, type Task } from "./task.ts";
+
+/** What a service does right after it has begun to listen is not background work. */
+const startUpMicros = 2_000_000;
+
+export class RaceSession {
+  readonly gate: Gate = new Gate();
+  readonly data: Data;
+  hasStarted = false;
+  private readonly run: RunState;
+  private readonly plan: RacePlan;
+  private readonly onProgress: (progress: RaceProgress) => void;
+  private readonly secrets = new Secrets();
+  private readonly startedAt = performance.now();
+  /** Set once the script has succeeded. */
+  private searching: Context | undefined;
+
+  constructor(run: RunState, plan: RacePlan, onProgress: (progress: RaceProgress) => void) {
+    this.run = run;
+    this.plan = plan;
+    this.onProgress = onProgress;
+    this.data = new Data(run);
+  }
+
+  /** Called after the setup, in place of the client. */
+  start(machine: ClientMachine, supervisors: ReadonlyMap<string, Supervisor>): void {
+    this.hasStarted = true;
+    startTask(this.run, this.search(machine, supervisors));
+  }
+
+  /** @returns whether the search takes over, and starts the host again. */
+  hostExited(host: string, how: string): boolean {
+    const { searching } = this;
+    if (searching?.service.includes(host) !== true) return false;
+    searching.service.exited(host);
+    searching.exits.push(`${host} ${how}`.replace(/\.?$/, "."));
+    return true;
+  }
+
+  /** The timeline of a search that has completed is of no use. */
+  withoutCredentials(outcome: RunOutcome): RunOutcome {
+    const { secrets } = this;
+    const timeline = outcome.failure === undefined ? [] : secrets.masked(outcome.timeline);
+    return { ...outcome, timeline, failure: secrets.masked(outcome.failure), decisions: [] };
+  }
+
+  private *search(machine: ClientMachine, supervisors: ReadonlyMap<string, Supervisor>): Task {
+    const { run, data, gate, secrets } = this;
+    const service = new Service(run, supervisors, yield* resultOf<Guest>(machine.startIdle));
+    const log = new StepLog(run, data.stores);
+    const context: Context = { run, machine, service, data, gate, log, secrets, exits: [] };
+    let sentVersion = 0;
+    const search: Search = new Search(context, this.plan, this.startedAt, () => {
+      const { findings, ...counts } = search.result;
+      this.onProgress(
+        secrets.masked(search.findingsVersion === sentVersion ? counts : { ...counts, findings }),
+      );
+      sentVersion = search.findingsVersion;
+    });
+    try {
+      yield* sleep(run, startUpMicros);
+      yield* data.open(supervisors, () => service.kill());
+      run.timeline.onCall = (...call) => log.observe(...call);
+      const failure = yield* search.run(() => {
+        this.searching = context;
+      });
+      if (failure !== undefined) return run.fail(failure.kind, clientName, failure.message, failure.detail);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      search.warnings.push(
+        `The search has stopped, because it cannot read or restore the data: ${error.message}`,
+      );
+    }
+    run.returned = { value: secrets.masked(search.result), at: run.now };
+  }
+}

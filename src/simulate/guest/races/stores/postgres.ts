@@ -1,0 +1,179 @@
+/** One database of a PostgreSQL host. Triggers copy each change to a journal, in the same transaction. */
+
+import type { QueryResult } from "../../protocol.ts";
+import { resultOf, type Task } from "../task.ts";
+import { SqlFootprints } from "./sql-footprint.ts";
+import { type Changes, type Footprint, type Item, type Store, StoreError } from "./store.ts";
+
+export type Ask = (
+  statement: string,
+  parameters: readonly unknown[],
+  done: (result: QueryResult) => void,
+) => void;
+
+interface StoredRow extends Item {
+  readonly relation: string;
+  /** The row in PostgreSQL's text format, which loses nothing. */
+  readonly literal: string;
+}
+
+interface JournalEntry {
+  readonly name: string;
+  readonly is_added: boolean;
+  readonly literal: string;
+  readonly cells: Record<string, unknown>;
+}
+
+/** The text of a row must not depend on the session that writes or reads it. */
+const fixedSettings = `set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres'
+  set bytea_output = 'hex' set extra_float_digits = 1 set search_path = pg_catalog, public`;
+const userRelations = `pg_class c join pg_namespace n on n.oid = c.relnamespace
+  where n.nspname !~ '^(pg_|information_schema$|quorumlog_races$)'`;
+/** Far beyond the numbers that a script uses. */
+const sequenceGap = 1_000_000;
+
+const install = `create schema quorumlog_races;
+  create table quorumlog_races.journal (relation oid, is_added bool, literal text, cells jsonb);
+  create table quorumlog_races.sequences (relation oid primary key, value int8, start int8);
+
+  create function quorumlog_races.record() returns trigger security definer ${fixedSettings} language plpgsql as $$ begin
+    if tg_op = 'TRUNCATE' then
+      execute format('insert into quorumlog_races.journal select %s, false, (t.*)::text, to_jsonb(t.*) from only %s t',
+        tg_relid, tg_relid::regclass);
+    end if;
+    if tg_op in ('UPDATE', 'DELETE') then
+      insert into quorumlog_races.journal values (tg_relid, false, old::text, to_jsonb(old));
+    end if;
+    if tg_op in ('UPDATE', 'INSERT') then
+      insert into quorumlog_races.journal values (tg_relid, true, new::text, to_jsonb(new));
+    end if;
+    return null;
+  end $$;
+
+  create function quorumlog_races.watch() returns void language plpgsql as $$ declare relation regclass; begin
+    for relation in select c.oid from ${userRelations} and c.relkind = 'r'
+      and not exists (select from pg_trigger where tgrelid = c.oid and tgname = 'quorumlog_races') order by c.oid loop
+      execute format('create trigger quorumlog_races after insert or update or delete on %s
+        for each row execute function quorumlog_races.record()', relation);
+      execute format('create trigger quorumlog_races_truncate before truncate on %s
+        execute function quorumlog_races.record()', relation);
+    end loop;
+    insert into quorumlog_races.sequences select seqrelid, pg_sequence_last_value(seqrelid), seqstart
+      from pg_sequence where seqincrement > 0 on conflict do nothing;
+  end $$;
+
+  create function quorumlog_races.take() returns table (name text, is_added bool, literal text, cells jsonb)
+    ${fixedSettings} language sql as $$
+    delete from quorumlog_races.journal returning relation::regclass::text, is_added, literal, cells $$;
+
+  create function quorumlog_races.apply(changes jsonb) returns void
+    ${fixedSettings} set session_replication_role = replica language plpgsql as $$
+  declare change record; key text; columns text; literal text; begin
+    for change in select * from jsonb_to_recordset(changes) as (name regclass, removed text[], added text[]) loop
+      select string_agg(format('t.%1$I = r.%1$I', attname), ' and ') into key from pg_index join pg_attribute
+        on attrelid = indrelid and attnum = any (indkey) where indrelid = change.name and indisprimary;
+      select string_agg(quote_ident(attname), ',') into columns from pg_attribute
+        where attrelid = change.name and attnum > 0 and not attisdropped and attgenerated = '';
+      if key is not null then
+        execute format('delete from only %1$s t using (select (x::%1$s).* from unnest($1) x) r where %2$s',
+          change.name, key) using change.removed;
+      else foreach literal in array change.removed loop
+        execute format('delete from only %1$s where ctid = (select ctid from only %1$s t where (t.*)::text = $1 limit 1)',
+          change.name) using literal;
+      end loop; end if;
+      execute format('insert into %1$s (%2$s) overriding system value
+        select %2$s from (select (x::%1$s).* from unnest($1) x) r', change.name, columns) using change.added;
+    end loop;
+  end $$`;
+
+/** A partitioned table stands for its partitions, and a view for the tables that it reads. */
+const listTables = `with recursive parts (whole, part) as (
+    select ev_class, refobjid from pg_rewrite r join pg_depend on objid = r.oid and classid = 'pg_rewrite'::regclass
+      where refclassid = 'pg_class'::regclass and ev_class >= 16384
+    union select inhparent, inhrelid from pg_inherits
+  ), closure (name, relation) as (
+    select lower(c.relname), c.oid from ${userRelations} and c.relkind in ('r', 'p', 'v')
+    union select name, part from closure join parts on whole = relation
+  ) select name::text, array_agg(relation::regclass::text order by relation) as tables
+    from closure join pg_class on oid = relation and relkind = 'r' group by name`;
+
+export class PostgresStore implements Store<StoredRow> {
+  readonly kind = "postgres";
+  readonly target: string;
+  private readonly ask: Ask;
+  /** Distinguishes its tables from those of other databases. */
+  private readonly prefix: string;
+  private footprints: SqlFootprints | undefined;
+
+  constructor(target: string, prefix: string, ask: Ask) {
+    this.target = target;
+    this.prefix = prefix;
+    this.ask = ask;
+  }
+
+  static *databasesOf(ask: Ask): Task<string[]> {
+    const others = `select datname::text from pg_database
+      where datallowconn and not datistemplate and datname not in (current_database(), 'postgres') order by 1`;
+    return (yield* select<{ datname: string }>(ask, others)).map(({ datname }) => datname);
+  }
+
+  *watch(): Task {
+    if (this.footprints === undefined) yield* select(this.ask, install);
+    yield* select(this.ask, "select quorumlog_races.watch()");
+    const names = yield* select<{ name: string; tables: string[] }>(this.ask, listTables);
+    this.footprints = new SqlFootprints(
+      new Map(names.map(({ name, tables }) => [name, tables.map((table) => this.nameOf(table))])),
+    );
+  }
+
+  *takeChanges(): Task<Changes<StoredRow>> {
+    const entries = yield* select<JournalEntry>(this.ask, "select * from quorumlog_races.take()");
+    const rowOf = ({ name, literal, cells }: JournalEntry): StoredRow => ({
+      id: `${name} ${literal}`,
+      relation: name,
+      literal,
+      rows: () => [{ table: this.nameOf(name), cells }],
+    });
+    return {
+      removed: entries.filter((entry) => !entry.is_added).map(rowOf),
+      added: entries.filter((entry) => entry.is_added).map(rowOf),
+    };
+  }
+
+  *apply(changes: Changes<StoredRow>): Task {
+    const tables = new Map<string, { name: string; removed: string[]; added: string[] }>();
+    for (const kind of ["removed", "added"] as const)
+      for (const { relation, literal } of changes[kind]) {
+        const table = tables.get(relation) ?? { name: relation, removed: [], added: [] };
+        tables.set(relation, table);
+        table[kind].push(literal);
+      }
+    if (tables.size > 0)
+      yield* select(this.ask, "select quorumlog_races.apply($1)", [JSON.stringify([...tables.values()])]);
+  }
+
+  footprint(text: string): Footprint {
+    return (this.footprints ?? new SqlFootprints()).of(text);
+  }
+
+  *generateIdsFor(phase: "recording" | "replaying"): Task {
+    const next = `coalesce(pg_sequence_last_value(seqrelid), start) + ${sequenceGap}`;
+    const sequences = "quorumlog_races.sequences join pg_sequence on seqrelid = relation";
+    yield* select(
+      this.ask,
+      phase === "recording"
+        ? `select setval(seqrelid, coalesce(value, start), value is not null) from ${sequences}`
+        : `select setval(seqrelid, ${next}) from ${sequences} where seqmax - ${sequenceGap} > ${next}`,
+    );
+  }
+
+  private nameOf(relation: string): string {
+    return this.prefix + relation.replaceAll('"', "");
+  }
+}
+
+function* select<Result>(ask: Ask, statement: string, parameters: readonly unknown[] = []): Task<Result[]> {
+  const result = yield* resultOf<QueryResult>((done) => ask(statement, parameters, done));
+  if ("error" in result) throw new StoreError(result.error.message);
+  return result.value as Result[];
+}

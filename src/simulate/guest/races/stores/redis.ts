@@ -1,0 +1,201 @@
+/** The keys of a Redis host, as rows of one table for each pattern of key. */
+// biome-ignore-all lint/correctness/useYield: This store answers without waiting.
+import { deserialize, serialize } from "node:v8";
+import type { Entry, Keyspace, Mutation } from "../../databases/redis/library-types.ts";
+import { keyPattern } from "../names.ts";
+import type { Task } from "../task.ts";
+import type { Changes, Footprint, Item, Row, Store } from "./store.ts";
+
+/** Direct access to a server's data. */
+export interface RedisData {
+  readonly keyspaces: readonly Keyspace[];
+  nowMs(): number;
+  onChange(listener: (database: number, event: Mutation) => void): void;
+}
+
+interface StoredKey extends Item {
+  readonly slot: Slot;
+  readonly value: Buffer;
+  /** As it was when the key was read. */
+  readonly ttlMs: number | undefined;
+}
+
+/** The number of the database, and the key in hexadecimal. */
+type Slot = `${number} ${string}`;
+
+type Bytes = Uint8Array;
+type Value =
+  | { type: "string"; value: Bytes }
+  | { type: "hash"; fields: Map<string, { field: Bytes; value: Bytes }> }
+  | { type: "list"; values: Bytes[] }
+  | { type: "set"; members: Map<string, Bytes> }
+  | { type: "zset"; members: Map<string, { member: Bytes; score: number }> }
+  | { type: "stream"; entries: { fields: Bytes[] }[] };
+
+const reading =
+  /^(M?GET|GETRANGE|GETBIT|STRLEN|EXISTS|TYPE|P?TTL|WATCH|H(M?GET|GETALL|EXISTS|KEYS|VALS|LEN|SCAN)|L(INDEX|LEN|RANGE|POS)|S(M?ISMEMBER|MEMBERS|CARD|SCAN|INTER|UNION|DIFF|RANDMEMBER)|Z((REV)?(RANGE\w*|RANK)|M?SCORE|CARD|COUNT|SCAN)|X(LEN|(REV)?RANGE|PENDING)|PFCOUNT|BITCOUNT|\w+_RO)$/;
+const keyless =
+  /^(AUTH|CLIENT|CONFIG|DBSIZE|ECHO|FUNCTION|HELLO|INFO|KEYS|PING|QUIT|SCAN|SCRIPT|SELECT|TIME|UNWATCH|\w*SUBSCRIBE|XREAD\w*|XINFO|XGROUP)$/;
+const blocking = /^(B[LRZ]\w*(POP|MOVE)\w*|XREAD\w*)$/;
+const controls: Readonly<Record<string, Footprint["control"]>> = {
+  MULTI: "begin",
+  EXEC: "commit",
+  DISCARD: "rollback",
+};
+
+export class RedisStore implements Store<StoredKey> {
+  readonly kind = "redis";
+  readonly target: string;
+  private readonly data: RedisData;
+  /** The keys as `takeChanges` has reported them. Expiry is not a change, so an expired key stays. */
+  private readonly known = new Map<Slot, StoredKey>();
+  private readonly changed = new Set<Slot>();
+  /** The keys that have changed or expired since `watch`. `apply` starts their time to live again. */
+  private readonly aging = new Set<Slot>();
+  private isWatching = false;
+
+  constructor(target: string, data: RedisData) {
+    this.target = target;
+    this.data = data;
+  }
+
+  *watch(): Task {
+    if (this.isWatching) return;
+    this.isWatching = true;
+    for (const [database, { keyspace }] of this.data.keyspaces.entries())
+      for (const [key, entry] of keyspace.entries) this.remember(`${database} ${key}`, entry);
+    this.data.onChange((database, { type, key }) => {
+      const slots: Slot[] =
+        key === undefined ? [...this.known.keys()] : [`${database} ${key.toString("hex")}`];
+      for (const slot of slots) {
+        this.aging.add(slot);
+        if (type !== "evict") this.changed.add(slot);
+      }
+    });
+  }
+
+  *takeChanges(): Task<Changes<StoredKey>> {
+    const [removed, added]: [StoredKey[], StoredKey[]] = [[], []];
+    for (const slot of this.changed) {
+      const [before, entry] = [this.known.get(slot), this.entryOf(slot)];
+      if (before !== undefined) removed.push(before);
+      if (entry === undefined) this.known.delete(slot);
+      else added.push(this.remember(slot, entry));
+    }
+    this.changed.clear();
+    return { removed, added };
+  }
+
+  *apply({ removed, added }: Changes<StoredKey>): Task {
+    for (const { slot } of removed) {
+      const [keyspace, key] = this.locate(slot);
+      keyspace.delete(key);
+      this.known.delete(slot);
+    }
+    for (const stored of added) this.known.set(stored.slot, stored);
+    const expiring = [...this.aging]
+      .flatMap((slot) => this.known.get(slot) ?? [])
+      .filter(({ ttlMs }) => ttlMs);
+    for (const { slot, value, ttlMs } of new Set([...added, ...expiring])) {
+      const [keyspace, key] = this.locate(slot);
+      keyspace.set(
+        key,
+        deserialize(value),
+        ttlMs === undefined ? {} : { expiresAt: this.data.nowMs() + ttlMs },
+      );
+    }
+    this.changed.clear();
+  }
+
+  /** The time to live of each key that has been written since `takeChanges`, by table. */
+  newExpiries(): { readonly table: string; readonly ttlMs: number }[] {
+    return [...this.changed].flatMap((slot) => {
+      const { key, expiresAt } = this.entryOf(slot) ?? {};
+      return expiresAt === undefined
+        ? []
+        : [{ table: this.tableOf(key), ttlMs: expiresAt - this.data.nowMs() }];
+    });
+  }
+
+  footprint(text: string, values: readonly unknown[]): Footprint {
+    const command = text.replace(/ .*/s, "");
+    const tables = [...new Set(keysOf(command, values).map((key) => this.tableOf(key)))];
+    const isReading = reading.test(command);
+    return {
+      shape: [command.replace(/^EVALSHA/, "EVAL"), ...tables].join(" "),
+      reads: isReading ? tables : [],
+      writes: isReading ? [] : tables,
+      locks: [],
+      control: controls[command],
+      isBlocking: blocking.test(command),
+    };
+  }
+
+  private tableOf(key: unknown): string {
+    return `${this.target}:${keyPattern(String(key))}`;
+  }
+
+  private locate(slot: Slot): [Keyspace, Buffer] {
+    const [database, key = ""] = slot.split(" ");
+    return [this.data.keyspaces[Number(database)] as Keyspace, Buffer.from(key, "hex")];
+  }
+
+  private entryOf(slot: Slot): Entry | undefined {
+    const [{ keyspace }, key] = this.locate(slot);
+    return keyspace.entries.get(key.toString("hex"));
+  }
+
+  private remember(slot: Slot, { key, value, expiresAt }: Entry): StoredKey {
+    const bytes = serialize(value);
+    const expires = expiresAt !== undefined;
+    const stored: StoredKey = {
+      id: `${slot} ${expires} ${bytes.toString("latin1")}`,
+      slot,
+      value: bytes,
+      ttlMs: expires ? Math.max(1, expiresAt - this.data.nowMs()) : undefined,
+      rows: (): Row[] =>
+        elementsOf(deserialize(bytes)).map((element) => ({
+          table: this.tableOf(key),
+          cells: { key: String(key), ...element },
+          expires,
+        })),
+    };
+    this.known.set(slot, stored);
+    return stored;
+  }
+}
+
+function keysOf(command: string, values: readonly unknown[]): readonly unknown[] {
+  if (keyless.test(command)) return [];
+  if (/^(EVAL|FCALL)/.test(command)) return values.slice(2, 2 + Number(String(values[1])));
+  if (/^(DEL|UNLINK|EXISTS|MGET|WATCH|RENAME\w*|RPOPLPUSH)$/.test(command)) return values;
+  if (command.startsWith("MSET")) return values.filter((_, i) => i % 2 === 0);
+  return values.slice(0, /^(B?LMOVE|SMOVE|COPY)$/.test(command) ? 2 : 1);
+}
+
+/** The order of a list or a stream is left out: concurrent requests may append in any order. */
+function elementsOf(value: Value): object[] {
+  const text = (bytes: Bytes | undefined): string => Buffer.from(bytes ?? []).toString();
+  switch (value.type) {
+    case "string":
+      return [{ value: text(value.value) }];
+    case "hash":
+      return [
+        Object.fromEntries(
+          [...value.fields.values()].map((one) => [`[${text(one.field)}]`, text(one.value)]),
+        ),
+      ];
+    case "list":
+      return value.values.map((item) => ({ item: text(item) }));
+    case "set":
+      return [...value.members.values()].map((member) => ({ member: text(member) }));
+    case "zset":
+      return [...value.members.values()].map(({ member, score }) => ({ member: text(member), score }));
+    case "stream":
+      return value.entries.map(({ fields }) => ({
+        entry: Object.fromEntries(
+          fields.flatMap((name, i) => (i % 2 ? [] : [[text(name), text(fields[i + 1])]])),
+        ),
+      }));
+  }
+}

@@ -1,0 +1,72 @@
+import { type Config, parseOptions } from "../config.ts";
+import { requestedBudgetMs } from "../environment.ts";
+import type { RaceResult } from "../guest/races/results.ts";
+import type { SimulateOptions } from "../options.ts";
+import { checkedString, fieldsOf, flagOf, listOf, secondsOf } from "../values.ts";
+
+/** The options of `findRaces`. `client` is a script that sends the requests of a happy path, one after the other. */
+export interface FindRacesOptions<Data = undefined, Prepared = unknown>
+  extends Pick<
+    SimulateOptions<unknown, Data, Prepared>,
+    | (
+        | "hosts"
+        | "setup"
+        | "client"
+        | "data"
+        | "env"
+        | "alias"
+        | "seed"
+        | "timeoutSeconds"
+        | "watchdogSeconds"
+      )
+    | ("heapMiB" | "metadata" | "root" | "mounts" | "signal" | "name")
+  > {
+  /** Tables and columns that are not compared, such as `audit_log` or `*.attempts`. */
+  readonly ignore?: readonly string[];
+  /** The names of known findings, which are listed but fail no test. */
+  readonly accept?: readonly string[];
+  /** Looks only for the finding with this name. */
+  readonly only?: string;
+  /** Also kills the service between the effects of each request, and retries the request. Default: false. */
+  readonly crashes?: boolean;
+  /** The real time after which no further pair is tried. Default: no limit. */
+  readonly budgetSeconds?: number;
+}
+
+/** The result of a search. It is plain JSON data. */
+export interface RaceSummary extends RaceResult {
+  /** The findings that `accept` names. They are not among `findings`. */
+  readonly accepted: RaceResult["findings"];
+  /** The path of the HTML report, if one was written. */
+  readonly page?: string;
+}
+
+export interface RaceConfig extends Config {
+  readonly accept: readonly string[];
+}
+
+const sharedKeys: readonly (keyof FindRacesOptions & keyof SimulateOptions)[] = [
+  ...(["hosts", "setup", "client", "data", "env", "alias", "seed", "timeoutSeconds"] as const),
+  ...(["watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "signal", "name"] as const),
+];
+const ownKeys: readonly (keyof FindRacesOptions)[] = ["ignore", "accept", "only", "crashes", "budgetSeconds"];
+const daySeconds = 86_400;
+
+/** @param file the file that holds the options. @throws OptionError for the first invalid option. */
+export async function parseRaceOptions(value: unknown, file: string): Promise<RaceConfig> {
+  const fields = fieldsOf("the options of findRaces", value, [...sharedKeys, ...ownKeys]);
+  const { ignore = [], accept = [], only, crashes = false, budgetSeconds, ...shared } = fields;
+  const ownBudgetMs =
+    budgetSeconds === undefined ? undefined : secondsOf("budgetSeconds", budgetSeconds, daySeconds) / 1_000;
+  const races = {
+    ignore: listOf("ignore", ignore, checkedString),
+    only: only === undefined ? undefined : checkedString("only", only),
+    crashes: flagOf("crashes", crashes),
+    budgetMs: requestedBudgetMs() ?? ownBudgetMs,
+  };
+  const accepted = listOf("accept", accept, checkedString);
+  // The search begins at the end of the setup, so there always is one.
+  const given = { ...shared, setup: shared["setup"] ?? (() => undefined), seed: shared["seed"] ?? 1 };
+  const config = await parseOptions({ ...given, seconds: 0, shrink: false, regressions: false }, file);
+  return { ...config, plan: { ...config.plan, races }, accept: accepted };
+}

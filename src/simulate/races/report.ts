@@ -1,0 +1,155 @@
+/** The text that describes the result of a search. The HTML page uses the same sentences. */
+import { count, wrapped } from "../../explain/story/lines.ts";
+import { Columns } from "../columns.ts";
+import type { RaceFinding, RaceRequest, RaceStep } from "../guest/races/results.ts";
+import { printable, shortPath } from "../text.ts";
+import type { RaceSummary } from "./options.ts";
+import type { RaceOrigin } from "./search.ts";
+
+const lineChars = 110;
+const listedMax = 10;
+const maskedMax = 40;
+
+export const explanations: Readonly<Record<RaceFinding["kind"], string>> = {
+  data: "No order of these requests leaves this data.",
+  exit: "These requests make the service exit, which neither order does.",
+  crash: "After a crash and a retry, the data is that of neither one execution nor two.",
+  response: "The data is right, but no order of these requests gives these responses.",
+  error: "The data is right, but a request fails, which it does in neither order.",
+};
+
+export function isNote({ kind }: RaceFinding): boolean {
+  return kind === "response" || kind === "error";
+}
+
+/** Why the search fails a test. Undefined if it passes. */
+export function failureOf({ findings, trials, requests, pairs }: RaceSummary): string | undefined {
+  const races = findings.filter((finding) => !isNote(finding));
+  if (races.length > 0)
+    return `Found ${count(races.length, "race")}: ${races.map(({ name }) => JSON.stringify(name)).join(", ")}.`;
+  if (trials > 0 && pairs.tried > 0) return undefined;
+  if (requests === 0)
+    return "Nothing was tested: the script sent no HTTP/1 request to a host that runs a program.";
+  if (pairs.remaining > 0) return "Nothing was tested: the search stopped before it had judged a pair.";
+  if (pairs.notJudged.length > 0) return "Nothing was tested: no pair of requests could be judged.";
+  return "Nothing was tested: no request has two steps between which another request could change its data. Check that the script writes, and that its requests succeed.";
+}
+
+export function headline(summary: RaceSummary): string {
+  const notes = summary.findings.length;
+  const known = summary.accepted.length === 0 ? "" : "new ";
+  return failureOf(summary) ?? `Found no ${known}race${notes === 0 ? "" : `, and ${count(notes, "note")}`}.`;
+}
+
+export function racesText(summary: RaceSummary, origin: Pick<RaceOrigin, "command">): string {
+  const { findings, page } = summary;
+  const paragraphs = [
+    wrapped("", headline(summary), lineChars),
+    ...findings.flatMap((finding) => findingText(finding, origin)),
+    [
+      ...coverage(summary).flatMap((line) =>
+        wrapped(/^ */.exec(line)?.[0] ?? "", line.trimStart(), lineChars),
+      ),
+    ],
+    [
+      ...(findings.every(isNote)
+        ? []
+        : ["To keep a finding from failing the test, pass its name to `accept`."]),
+      ...(page === undefined ? [] : [`Page: ${shortPath(page)}`]),
+    ],
+  ];
+  return printable(paragraphs.flatMap((lines) => (lines.length === 0 ? [] : lines.join("\n"))).join("\n\n"));
+}
+
+/** How much was tested. */
+export function coverage({ requests, pairs, trials, masked, warnings, accepted }: RaceSummary): string[] {
+  const { tried, skipped, notJudged, remaining } = pairs;
+  const more = (list: readonly string[], max: number): string[] =>
+    list.length > max ? [...list.slice(0, max), `and ${list.length - max} more`] : [...list];
+  return [
+    `${count(requests, "request")}: ${count(tried, "pair")} tried in ${count(trials, "trial")}, ${skipped} skipped, ${notJudged.length} not judged.`,
+    ...(remaining === 0 ? [] : [`The search stopped with ${count(remaining, "pair")} to go.`]),
+    ...(notJudged.length === 0 ? [] : ["Not judged, because state outside the databases affects them:"]),
+    ...more(notJudged, listedMax).map((line) => `  ${line}`),
+    ...(masked.length === 0
+      ? []
+      : [`Masked, because they vary by themselves: ${more(masked, maskedMax).join(", ")}.`]),
+    ...(accepted.length === 0
+      ? []
+      : [`Accepted: ${accepted.map(({ name }) => JSON.stringify(name)).join(", ")}.`]),
+    ...warnings,
+  ];
+}
+
+export function titleOf(finding: RaceFinding): string {
+  return `${isNote(finding) ? "Note" : "Race"} ${JSON.stringify(finding.name)}`;
+}
+
+export function requestLines({ requests: [a, b], kind }: RaceFinding): string[] {
+  if (a === undefined || b === undefined) return [];
+  const sent = ({ method, path, body }: RaceRequest): string =>
+    `${method} ${path}${body === "" ? "" : ` ${body}`}`;
+  const where = ({ host }: RaceRequest): string => (a.host === b.host ? "" : ` to ${host}`);
+  const isAgain =
+    sent(a) === sent(b) && a.origin.startsWith(b.origin) && !/\d/.test(a.origin[b.origin.length] ?? "");
+  const second =
+    kind === "crash"
+      ? "the retry, after a restart"
+      : isAgain
+        ? `the same again${where(b)}`
+        : `${sent(b)} (${b.origin}${where(b)})`;
+  return [`A: ${sent(a)} (${a.origin}${where(a)})`, `B: ${second}`];
+}
+
+/** What happened, and what would have been right. Lines that belong to the one before them are indented. */
+export function outcomeLines({ requests, condition, expected, kind }: RaceFinding): string[] {
+  const statusText = (statuses: readonly number[]): string =>
+    statuses.map((status) => status || "nothing").join(" and ");
+  const statuses = requests.map(({ status }) => status);
+  const happened =
+    kind === "crash"
+      ? `The service is killed after the last step of A below. The retry answers ${statusText(statuses.slice(1))}.`
+      : `Together they answer ${statusText(statuses)}.`;
+  return [
+    `${happened}${condition === "" ? "" : ` ${condition}`}`,
+    ...requests
+      .filter(({ status, response }) => status >= 400 && response !== "")
+      .map(({ side, response }) => `  ${side}: ${response}`),
+    ...expected.flatMap(({ order, statuses, differences }) => [
+      kind === "crash"
+        ? `Compared with ${order}:`
+        : `${order} answer ${statusText(statuses)}.${differences.length === 0 ? "" : " Compared with that:"}`,
+      ...differences.map((line) => `  ${line}`),
+    ]),
+  ];
+}
+
+export function stepText({ text, result }: RaceStep): string {
+  return result === "" ? text : `${text} -> ${result}`;
+}
+
+function findingText(finding: RaceFinding, origin: Pick<RaceOrigin, "command">): string[][] {
+  const { name, kind, steps, remedy, alsoWith } = finding;
+  const indented = (line: string): string[] =>
+    wrapped(`  ${/^ */.exec(line)?.[0]}`, line.trimStart(), lineChars);
+  const columns = new Columns(["A", "B"], lineChars - 2);
+  const rows = steps.flatMap((step) => {
+    const column = step.side === "A" ? 0 : 1;
+    return [
+      ...columns.cell(column, printable(stepText(step))),
+      ...(step.isStale ? columns.cell(column, "  ^^^ stale read") : []),
+    ];
+  });
+  return [
+    [
+      titleOf(finding),
+      ...[explanations[kind], ...requestLines(finding), ...outcomeLines(finding)].flatMap(indented),
+    ],
+    rows.length === 0 ? [] : [...columns.heading(), ...rows].map((line) => `  ${line}`),
+    [
+      ...(remedy === "" ? [] : wrapped("  Remedy: ", remedy, lineChars)),
+      ...(alsoWith.length === 0 ? [] : wrapped("  Also with: ", alsoWith.join(", "), lineChars)),
+      `  Replay: ${origin.command(name)}`,
+    ],
+  ];
+}

@@ -1,0 +1,126 @@
+/** Runs a search for races in a child process, and reports it. `findRaces` and `quorumlog races` share this. */
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { failuresDirectory } from "../../explain/decision-file.ts";
+import { count } from "../../explain/story/lines.ts";
+import { ProgressLine } from "../../prod/base/progress-line.ts";
+import { withDebugger } from "../debugging.ts";
+import type { RaceProgress } from "../guest/protocol.ts";
+import type { RaceResult } from "../guest/races/results.ts";
+import { closeChildren } from "../pool.ts";
+import { report } from "../report.ts";
+import { SimulationError } from "../simulation-error.ts";
+import { printable } from "../text.ts";
+import { isFailed, runTrial, type Trial } from "../trial.ts";
+import { parseRaceOptions, type RaceConfig, type RaceSummary } from "./options.ts";
+import { racesPage } from "./page.ts";
+import { failureOf, isNote, racesText } from "./report.ts";
+
+/** Where a search was started, and how to start it again. */
+export interface RaceOrigin {
+  /** The file that holds the options. */
+  readonly file: string;
+  /** The start of the names of the files. */
+  readonly stem: string;
+  /** Overrides the path of the page. */
+  readonly page?: string | undefined;
+  /** The shell command that repeats the search, or looks for one finding. */
+  command(only?: string): string;
+  /** Whether an abort reports what was found so far, instead of throwing. */
+  readonly reportsWhenAborted?: boolean;
+}
+
+export interface RaceReport {
+  readonly summary: RaceSummary;
+  readonly text: string;
+  readonly isFailed: boolean;
+}
+
+/** @throws OptionError for an invalid option, and SimulationError if the service or the script fails by itself. */
+export async function searchRaces(options: unknown, origin: RaceOrigin): Promise<RaceReport> {
+  const { stack = "" } = new Error();
+  const given = await parseRaceOptions(options, origin.file);
+  const config = { ...given, ...withDebugger(given) };
+  const result = await resultOf(config, origin, stack);
+  const isAccepted = ({ name }: { name: string }): boolean => config.accept.includes(name);
+  const isComplete = result.pairs.remaining === 0 && config.plan.races?.only === undefined;
+  const unused = config.accept.filter(
+    (name) => isComplete && !result.findings.some((one) => one.name === name),
+  );
+  let summary: RaceSummary = {
+    ...result,
+    findings: result.findings.filter((finding) => !isAccepted(finding)),
+    accepted: result.findings.filter(isAccepted),
+    warnings: [
+      ...result.warnings,
+      ...unused.map((name) => `accept: ${JSON.stringify(name)} was not found, so remove it.`),
+    ],
+  };
+  if (summary.findings.some((finding) => !isNote(finding)) || origin.page !== undefined) {
+    const page =
+      origin.page ??
+      path.join(failuresDirectory, `${origin.stem}-races`.replace(/\W+/g, "-").concat(".html"));
+    try {
+      fs.mkdirSync(path.dirname(page), { recursive: true });
+      fs.writeFileSync(page, racesPage(config.plan.name, summary, origin));
+      summary = { ...summary, page };
+    } catch (error) {
+      summary = {
+        ...summary,
+        warnings: [...summary.warnings, `Cannot write ${page}: ${(error as Error).message}`],
+      };
+    }
+  }
+  return { summary, text: racesText(summary, origin), isFailed: failureOf(summary) !== undefined };
+}
+
+async function resultOf(config: RaceConfig, origin: RaceOrigin, stack: string): Promise<RaceResult> {
+  let latest: RaceResult | undefined;
+  let line = new ProgressLine(() =>
+    process.stderr.isTTY ? progressText(config.plan.name, latest) : undefined,
+  );
+  const onProgress = (progress: RaceProgress): void => {
+    const known = latest?.findings ?? [];
+    latest = { findings: known, ...progress };
+    const news = latest.findings.filter(
+      (finding) =>
+        !isNote(finding) &&
+        !config.accept.includes(finding.name) &&
+        !known.some((one) => one.name === finding.name && !isNote(one)),
+    );
+    if (news.length === 0) return;
+    line.stop();
+    for (const { name } of news)
+      process.stderr.write(`${config.plan.name}: found ${printable(JSON.stringify(name))}\n`);
+    line = new ProgressLine(() =>
+      process.stderr.isTTY ? progressText(config.plan.name, latest) : undefined,
+    );
+  };
+  let trial: Trial;
+  try {
+    trial = await runTrial({ ...config, onProgress }, { seed: config.firstSeed });
+  } catch (error) {
+    if (config.signal.aborted && origin.reportsWhenAborted && latest !== undefined) return latest;
+    throw error;
+  } finally {
+    line.stop();
+    if (config.flags.some((flag) => flag.startsWith("--inspect"))) closeChildren(config);
+  }
+  if (!isFailed(trial)) return trial.outcome?.returned?.value as RaceResult;
+  const shrunk = { trial, runs: 0, minimal: false };
+  const described = report(
+    config,
+    { ...origin, command: () => origin.command() },
+    { failed: trial, shrunk, replayed: undefined },
+  );
+  // What was found before the run failed still holds.
+  if (latest === undefined || latest.findings.every(isNote))
+    throw new SimulationError({ failed: trial, shrunk, ...described }, stack);
+  return { ...latest, warnings: [...latest.warnings, `The search has stopped. ${trial.problem.message}`] };
+}
+
+function progressText(name: string, result: RaceResult | undefined): string {
+  if (result === undefined) return `${name}: starting the service and recording the script`;
+  const { pairs, trials, findings } = result;
+  return `${name}: ${count(pairs.tried, "pair")} tried, ${pairs.remaining} to go, ${count(trials, "trial")}, ${count(findings.length, "finding")}`;
+}
