@@ -1,7 +1,7 @@
 import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
 import { type Micros, mebibyte, millisecond, second } from "../base/units.ts";
-import type { Clock } from "../io/clock.ts";
+import type { Clock, Timer } from "../io/clock.ts";
 import { requestOverheadBytes } from "../io/delay-window.ts";
 import { type Random, secretBytes } from "../io/random.ts";
 import type { Dlsn } from "./dlsn.ts";
@@ -77,6 +77,8 @@ export class ProxyClient {
    */
   private slowUntil: Micros = 0;
   private isSweeping = false;
+  /** Those that have not fired. `close` cancels them, because they would keep the process alive. */
+  private readonly timers = new Set<Timer>();
   private isClosed = false;
 
   /** @param ports `random` determines the client's id, so no two clients may share it. */
@@ -279,7 +281,7 @@ export class ProxyClient {
     if (!isFirstSession) {
       route.notBefore = this.clock.monotonic() + pause;
       route.pause = Math.min(pauseMax, pause + (pause >> 1) + pauseStep);
-      if (pause > 0) this.clock.at(route.notBefore, () => this.pump(route));
+      if (pause > 0) this.at(route.notBefore, () => this.pump(route));
     }
     if (nextSession !== undefined) {
       route.session = nextSession;
@@ -452,10 +454,19 @@ export class ProxyClient {
     checkPending(this.pending, this.pendingBytes);
   }
 
+  private at(deadline: Micros, fire: () => void): void {
+    if (this.isClosed) return;
+    const timer = this.clock.at(deadline, () => {
+      this.timers.delete(timer);
+      fire();
+    });
+    this.timers.add(timer);
+  }
+
   private sweepSoon(): void {
     if (this.isSweeping) return;
     this.isSweeping = true;
-    this.clock.at(this.clock.monotonic() + sweepEvery, () => {
+    this.at(this.clock.monotonic() + sweepEvery, () => {
       this.isSweeping = false;
       this.sweep();
       if (this.pending > 0) this.sweepSoon();
@@ -529,6 +540,7 @@ export class ProxyClient {
   /** Fails records in flight with `outcome-unknown`, and unsent ones with `closed`. */
   close(): void {
     this.isClosed = true;
+    for (const timer of this.timers) timer.cancel();
     const unanswered = [...this.links.values()].flatMap(takeInFlight);
     for (const { link } of this.links.values()) link.close();
     this.links.clear();
@@ -538,7 +550,6 @@ export class ProxyClient {
       new StreamFault("outcome-unknown", "the client was closed before a proxy responded"),
     );
     for (const route of this.routes.values()) {
-      // Empty the queues, because a backoff timer may still fire for this route.
       this.fail([...route.rejected.splice(0), ...route.take(() => true)], fault);
     }
     this.routes.clear();

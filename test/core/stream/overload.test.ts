@@ -39,7 +39,7 @@ function slowProxy() {
     for (let n = 0; n < count; n++) client.write(stream, payload, undefined, done, timeout);
     return results;
   };
-  return { clock, received, write };
+  return { clock, client, received, write };
 }
 
 describe("a stream client under overload", () => {
@@ -58,6 +58,17 @@ describe("a stream client under overload", () => {
     const results = Array.from({ length: 2_000 }, (_, n) => write(`s${n}`, 2));
     clock.pass(85 * second);
     expect(results.flat()).to.deep.equal(Array(4_000).fill("ok"));
+  });
+
+  it("leaves no timer when it is closed", () => {
+    const { clock, client, received, write } = slowProxy();
+    write("stalled", 1);
+    clock.pass(100 * millisecond);
+    expect(received).to.deep.equal(["stalled"]);
+    client.close();
+    const { fired } = clock;
+    clock.pass(10 * second);
+    expect(clock.fired).to.equal(fired);
   });
 
   it("lets a light stream pass a heavy one", () => {

@@ -290,6 +290,7 @@ export class ZookeeperMetadata implements Metadata {
     this.closed = true;
     this.probe?.cancel();
     this.unverified?.cancel();
+    this.watchdog.stop();
     if (!first || !connected) {
       if (first) current.abandon();
       return this.clock.soon(() => {
