@@ -158,6 +158,13 @@ const commands: readonly Command[] = [
     syntax: async () => (await import("./sim/sim-init.ts")).simInitProgram(),
   },
   {
+    name: "races",
+    section: test,
+    summary: "find the races in a Node.js service, from a browser's recording or a script of requests",
+    load: async () => (await import("./sim/races.ts")).racesCommand,
+    syntax: async () => (await import("./sim/races-options.ts")).racesProgram(),
+  },
+  {
     name: "mutants",
     section: test,
     summary: "inject known bugs and count the seeds until the simulator finds them (in a clone only)",

@@ -95,6 +95,7 @@ export const start = () => new Worker("job.js");`,
     const { status, output } = init("shop.cjs", "--env", "API=api.rates.test");
     expect(status, output).to.equal(0);
     expect(output).to.include("http://app:8080/orders").and.include("node --test shop.sim.test.mjs");
+    expect(output).to.include("races shop.cjs --requests FILE");
     const test = node(["--test", "shop.sim.test.mjs"], { QUORUMLOG_SEED: "1" });
     expect(test.status, test.output).to.equal(0);
   });

@@ -10,7 +10,7 @@ export interface DatabaseChoice {
   readonly host: string;
   /** The function that creates the host. */
   readonly builtIn: string;
-  readonly options: { readonly schema?: string };
+  readonly options: { readonly schema?: string | readonly string[] };
   /** What it provides, as `serverNeededBy` names it. */
   readonly servers: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -41,13 +41,14 @@ const usualSchemas = ["schema.sql", "structure.sql", "init.sql", "migrations", "
 export function chooseDatabases(
   scan: Scan,
   configured: Readonly<Record<string, unknown>>,
-  root: string,
+  { root, schema: given }: { readonly root: string; readonly schema: readonly string[] | undefined },
 ): DatabaseChoice[] {
   return kinds.flatMap(({ builtIn, servers, url, prefix, usualVariables }) => {
     const holdsUrl = (name: string): boolean => new RegExp(`^${builtIn}\\w*://`).test(`${configured[name]}`);
     const names = [...Object.keys(configured), ...scan.variables, ...usualVariables];
     const isUsed =
-      scan.servers.has(servers[0]) || (builtIn === "postgres" && isPostgresOrm(scan, configured, root));
+      scan.servers.has(servers[0]) ||
+      (builtIn === "postgres" && (given !== undefined || isPostgresOrm(scan, configured, root)));
     if (!isUsed && !names.some(holdsUrl)) return [];
     const { hostname: host, port } = new URL(url);
     const bySuffix: Record<string, string> = {
@@ -63,7 +64,7 @@ export function chooseDatabases(
       const value = holdsUrl(name) ? url : prefix.test(name) && bySuffix[name.replace(prefix, "")];
       if (value) env[name] = value;
     }
-    const schema = builtIn === "postgres" ? findSchema(root) : undefined;
+    const schema = builtIn === "postgres" ? (given ?? findSchema(root)) : undefined;
     return [{ host, builtIn, servers, env, options: schema === undefined ? {} : { schema } }];
   });
 }

@@ -3,7 +3,7 @@
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseOptions } from "../config.ts";
-import type { Client, HostOptions } from "../options.ts";
+import type { Client, Host, HostOptions, StandInOptions } from "../options.ts";
 import { isHostName } from "../programs.ts";
 import { shortPath, userFrames } from "../text.ts";
 import { runTrial, type Trial } from "../trial.ts";
@@ -63,14 +63,40 @@ const tryUrls: Client<Answer[], { urls: string[]; ports: number[] }> = async (si
   return answers;
 };
 
-/** @param options.route the path to request, instead of those that are usual or in the code. */
-export async function survey(
-  given: Service,
-  { root, route, signal }: { root: string; route: string | undefined; signal: AbortSignal },
-): Promise<Survey> {
+export interface SurveyOptions {
+  readonly root: string;
+  /** The path to request, instead of those that are usual or in the code. */
+  readonly route: string | undefined;
+  readonly signal: AbortSignal;
+  /** The files of PostgreSQL's schema, instead of those in a usual place. */
+  readonly schema?: readonly string[] | undefined;
+  /** Added to the aliases that are found. */
+  readonly alias?: Readonly<Record<string, string>>;
+  /** Stand-ins by host name. The others answer with an empty object. */
+  readonly handlers?: Readonly<Record<string, StandInOptions>>;
+}
+
+/** The option `hosts`, for a service and what it was found to need. */
+export function hostsOf(
+  { service, databases, standIns }: Pick<Survey, "service" | "databases" | "standIns">,
+  handlers: SurveyOptions["handlers"],
+): Record<string, Host> {
+  return {
+    app: service,
+    ...Object.fromEntries(
+      databases.map(({ host, builtIn, options }) => [host, { builtIn, options } as Host]),
+    ),
+    ...Object.fromEntries(standIns.map((name) => [name, () => ({})])),
+    ...handlers,
+  };
+}
+
+export async function survey(given: Service, settings: SurveyOptions): Promise<Survey> {
+  const { root, route, signal, schema, handlers } = settings;
   const scan = scanSources(given.entry, root);
-  const { hostNames, paths, alias } = scan;
-  let databases = chooseDatabases(scan, configuredVariables(given, root), root);
+  const { hostNames, paths } = scan;
+  const alias = { ...scan.alias, ...settings.alias };
+  let databases = chooseDatabases(scan, configuredVariables(given, root), { root, schema });
   const provided = databases.flatMap(({ servers }) => servers);
   const obstacles = scan.obstacles.filter(
     ({ feature }) => !provided.some((server) => feature.startsWith(`a ${server} server`)),
@@ -79,11 +105,7 @@ export async function survey(
   const standIns = (): string[] =>
     [...hostNames].filter((name) => name.includes(".") && isHostName(name)).slice(-standInsMax);
   const run = async (app: Service, client: unknown, data?: unknown): Promise<Trial> => {
-    const hosts = {
-      app,
-      ...Object.fromEntries(databases.map(({ host, builtIn, options }) => [host, { builtIn, options }])),
-      ...Object.fromEntries(standIns().map((name) => [name, () => ({})])),
-    };
+    const hosts = hostsOf({ service: app, databases, standIns: standIns() }, handlers);
     const options = { hosts, alias, client, data, root, signal, timeoutSeconds: 3_600, watchdogSeconds: 60 };
     const trial = await runTrial(await parseOptions(options, path.join(root, "probe.js")), { seed: 1 });
     const known = standIns().length;
@@ -109,7 +131,7 @@ export async function survey(
       otherPorts: [],
     };
   }
-  if (createsSchemaItself(trial)) {
+  if (schema === undefined && createsSchemaItself(trial)) {
     databases = databases.map((database) => ({ ...database, options: {} }));
     trial = await run(service, awaitStart);
   }

@@ -49,7 +49,7 @@ export function firstTest(
     `app: { ${fields.join(", ")} },`,
     ...databases.map(
       ({ host, builtIn, options: { schema } }) =>
-        `${host}: ${builtIn}(${schema === undefined ? "" : `{ schema: ${JSON.stringify(relative(schema))} }`}),`,
+        `${host}: ${builtIn}(${schema === undefined ? "" : `{ schema: ${JSON.stringify(typeof schema === "string" ? relative(schema) : schema.map(relative))} }`}),`,
     ),
     ...(standIns.length === 0
       ? []
