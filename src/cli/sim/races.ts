@@ -19,6 +19,7 @@ import { type RacesOptions, racesProgram, repeatCommand } from "./races-options.
 import { assignments, obstacleItems, serviceOf } from "./service-arguments.ts";
 
 const untestedExitCode = 2;
+const standInsShownMax = 3;
 /** Large services load for longer than the default allows. */
 const watchdogSeconds = 60;
 
@@ -68,7 +69,8 @@ async function search(program: Command, argv: readonly string[], signal: AbortSi
   if (selection !== undefined) printError(selectionText(selection));
   printError(`Starting ${printable(entry)} in a simulation…`);
   const alias = assignments(options.alias);
-  const found = await survey(service, { root, route: "/", signal, schema, handlers, alias });
+  const assumesHttp = selection?.recording.origin.startsWith("https:") !== true;
+  const found = await survey(service, { root, route: "/", signal, schema, handlers, alias, assumesHttp });
   const url = serviceUrl(found, options, inputs);
   if (options.instances === 2 && found.databases.length === 0)
     throw new UsageError(
@@ -108,7 +110,10 @@ function serviceUrl(
   { selection }: Inputs,
 ): string {
   if (url === undefined || url.startsWith("tcp:")) {
-    const items = obstacleItems(obstacles).join("\n").trimEnd();
+    // What the trial run found comes last, and is the most likely cause.
+    const items = obstacleItems([...obstacles].reverse())
+      .join("\n")
+      .trimEnd();
     throw new StartError(
       `The service did not answer HTTP requests in the simulation. Possible causes:\n\n${items}`,
     );
@@ -123,11 +128,14 @@ function serviceUrl(
 
 function hostsText({ databases, standIns, alias }: Survey, url: string, { handlers }: Inputs): string {
   const outside = [...new Set([...Object.keys(handlers), ...standIns])];
+  const more = outside.length > standInsShownMax ? ` and ${outside.length - standInsShownMax} more` : "";
   return [
     `The service is at ${url}`,
     ...databases.map(({ servers, env }) => `${servers[0]} is in ${Object.keys(env).join(", ")}`),
     ...Object.entries(alias).map(([name, other]) => `${other} replaces ${name}`),
-    ...(outside.length === 0 ? [] : [`stand-ins answer for ${outside.join(", ")}`]),
+    ...(outside.length === 0
+      ? []
+      : [`stand-ins answer for ${outside.slice(0, standInsShownMax).join(", ")}${more}`]),
   ]
     .join("; ")
     .concat(".");

@@ -68,6 +68,8 @@ export interface SurveyOptions {
   /** The path to request, instead of those that are usual or in the code. */
   readonly route: string | undefined;
   readonly signal: AbortSignal;
+  /** Whether to assume that a single port serves plain HTTP, which saves a start of the service. */
+  readonly assumesHttp?: boolean;
   /** The files of PostgreSQL's schema, instead of those in a usual place. */
   readonly schema?: readonly string[] | undefined;
   /** Added to the aliases that are found. */
@@ -146,11 +148,13 @@ export async function survey(given: Service, settings: SurveyOptions): Promise<S
   const urls = ["http", "https"].flatMap((scheme) =>
     ports.flatMap((port) => candidates.map((end) => `${scheme}://app:${port}${end}`)),
   );
-  if (trial.problem === undefined && urls.length > 0) trial = await run(service, tryUrls, { urls, ports });
+  const isAssumed = settings.assumesHttp === true && ports.length === 1;
+  if (trial.problem === undefined && urls.length > 0 && !isAssumed)
+    trial = await run(service, tryUrls, { urls, ports });
   const answers = trial.outcome?.returned?.value as Answer[] | undefined;
   const answer = answers?.find(([, status]) => status < 300) ?? answers?.[0];
   const url = answer?.[0] ?? (answers === undefined ? urls[0] : `tcp://app:${ports[0]}`);
-  const found = obstaclesInRun(trial, answer).filter(
+  const found = obstaclesInRun(trial, isAssumed ? [url ?? "", 200] : answer).filter(
     ({ feature }) => !obstacles.some((known) => isSameFeature(known.feature, feature)),
   );
   const otherPorts = ports.filter((port) => !`${url}/`.includes(`//app:${port}/`));

@@ -123,7 +123,7 @@ function objectsOf(value: unknown): Fields[] {
 /** Drops the pseudo-headers of HTTP/2. Firefox joins the values of a repeated header with line breaks. */
 function parseHeaders(value: unknown): Headers | undefined {
   const headers = objectsOf(value)
-    .map(({ name, value }) => [textOf(name).toLowerCase(), textOf(value)] as const)
+    .map(({ name, value }) => [textOf(name).trim().toLowerCase(), textOf(value)] as const)
     .filter(([name]) => !name.startsWith(":"))
     .flatMap(([name, text]) => text.split(/\r?\n/).map((line) => [name, line.trim()] as const));
   const isValid = headers.every(([name, text]) => token.test(name) && !/(?![\t\x80-\x9f])\p{Cc}/u.test(text));
