@@ -126,14 +126,15 @@ create table charges (order_id int, units int);`,
     }
   });
 
-  it("stops at Ctrl-C, and prints no report", async () => {
-    const child = spawn(process.execPath, [...command, "shop.cjs", "--requests", "session.har"]);
+  it("stops at Ctrl-C, and reports what it has found", async () => {
+    const child = spawn(process.execPath, [...command, "shop.cjs", "--requests", "session.har", "--crashes"]);
     let [stdout, stderr] = ["", ""];
     child.stdout.on("data", (data) => (stdout += data));
     child.stderr.on("data", (data) => {
       stderr += data;
-      if (!child.killed && stderr.includes("The service is at")) child.kill("SIGINT");
+      if (!child.killed && stderr.includes("shop: found")) child.kill("SIGINT");
     });
-    expect([(await once(child, "close"))[0], stdout], stderr).to.deep.equal([130, ""]);
+    expect((await once(child, "close"))[0], stderr).to.equal(130);
+    expect(stdout).to.include("charges");
   });
 });

@@ -8,6 +8,7 @@ import { UsageError } from "../../prod/base/usage-error.ts";
 import { hostsOf, type Survey, survey } from "../../simulate/first-test/probe.ts";
 import { SelfTestError } from "../../simulate/pool.ts";
 import { searchRaces } from "../../simulate/races/search.ts";
+import { SimulationError } from "../../simulate/simulation-error.ts";
 import { printable } from "../../simulate/text.ts";
 import { OptionError } from "../../simulate/values.ts";
 import { runCommander } from "../command/commander.ts";
@@ -34,7 +35,8 @@ export async function racesCommand(argv: readonly string[]): Promise<number> {
   const [interrupt, controller] = [new Interrupt(), new AbortController()];
   interrupt.onRequest(() => controller.abort());
   try {
-    return await search(program, argv, controller.signal);
+    const exitCode = await search(program, argv, controller.signal);
+    return interrupt.requested ? interrupt.exitCode : exitCode;
   } catch (error) {
     if (interrupt.requested) return interrupt.exitCode;
     const failure = failureOf(error);
@@ -56,7 +58,8 @@ function failureOf(error: unknown): { readonly code: string; readonly exitCode: 
   const isExpected =
     error instanceof StartError ||
     error instanceof SelfTestError ||
-    (error instanceof Error && (error.name === "SimulationError" || "syscall" in error));
+    error instanceof SimulationError ||
+    "syscall" in Object(error);
   return isExpected ? { code: "not-tested", exitCode: untestedExitCode } : undefined;
 }
 
@@ -95,7 +98,8 @@ async function search(program: Command, argv: readonly string[], signal: AbortSi
     {
       file: path.join(root, "races.js"),
       stem: name,
-      ...(options.report !== undefined && { page: options.report }),
+      page: options.report,
+      reportsWhenAborted: true,
       command: (only) => repeatCommand(argv, only),
     },
   );
