@@ -1,24 +1,18 @@
 import { viewOf } from "./bytes.ts";
+import { type CrcUpdate, crcTables, providedCrcBytesMin } from "./crc-common.ts";
 
 /**
- * CRC32C (Castagnoli, reflected polynomial 0x82f63b78), slicing-by-16.
+ * CRC32C (Castagnoli), slicing-by-16.
  * Source: RFC 3720 appendix B.4; check value of "123456789" is 0xe3069283.
  */
-const table: Int32Array = makeTable();
+export const crc32cPolynomial = 0x82f63b78;
+const table: Int32Array = crcTables(crc32cPolynomial);
 
-/** Sixteen tables in one array, which the engine indexes faster than separate ones. */
-function makeTable(): Int32Array {
-  const all = new Int32Array(16 * 256);
-  for (let n = 0; n < 256; n++) {
-    let c = n;
-    for (let k = 0; k < 8; k++) c = c & 1 ? (c >>> 1) ^ 0x82f63b78 : c >>> 1;
-    all[n] = c;
-  }
-  for (let n = 256; n < all.length; n++) {
-    const c = all[n - 256] as number;
-    all[n] = (c >>> 8) ^ (all[c & 255] as number);
-  }
-  return all;
+let provided: CrcUpdate | undefined;
+
+/** Installs a faster implementation from the host, for long inputs. It must return the same values. */
+export function provideCrc32c(faster: CrcUpdate | undefined): void {
+  provided = faster;
 }
 
 /**
@@ -49,9 +43,12 @@ export function crcUpdate(
   bytes: Uint8Array,
   start: number,
   end: number,
-  view: DataView | undefined = end - start < viewBytesMin ? undefined : viewOf(bytes),
+  view?: DataView,
 ): number {
-  if (view !== undefined) return updateWords(register, view, start, end);
+  if (provided !== undefined && end - start >= providedCrcBytesMin)
+    return provided(register, bytes, start, end);
+  if (view !== undefined || end - start >= viewBytesMin)
+    return updateWords(register, view ?? viewOf(bytes), start, end);
   let c = register;
   let i = start;
   const bulk = end - 15;

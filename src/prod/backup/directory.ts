@@ -16,7 +16,6 @@ import { findLog } from "../copy/find-log.ts";
 import { faultOf } from "../copy/open-to-read.ts";
 import { directoryFault, makeDirectories } from "../ports/directory.ts";
 import { FileDisk } from "../ports/disk.ts";
-import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { OverlayDisk } from "../ports/overlay-disk.ts";
 import { isLockName } from "../ports/socket-lock.ts";
 import { withReadLock, withWriteLock } from "./destination-lock.ts";
@@ -39,7 +38,6 @@ export async function withBackupDirectory<T>(
   turns: Turns = new Turns(),
 ): Promise<T> {
   const at = path.resolve(to);
-  useNativeCrc32();
   try {
     const names = fs.existsSync(at) ? fs.readdirSync(at) : [];
     const other = names.find(
@@ -78,7 +76,6 @@ export async function withBackup<T>(
   work: (backup: BackupReader) => Promise<T>,
 ): Promise<T> {
   const at = path.resolve(from);
-  useNativeCrc32();
   if (!fs.existsSync(at)) throw new BackupFault("wrong-backup", `${from} does not exist`);
   if (!fs.statSync(at).isDirectory())
     throw new BackupFault(

@@ -11,7 +11,6 @@ import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import { brokerLogDirectory } from "../copy/find-log.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
-import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { trafficOf } from "../report/own-report.ts";
 import { reportField } from "../report/report.ts";
 import { logDependency } from "../service/dependency-log.ts";
@@ -76,7 +75,6 @@ export class BrokerServer {
   }
 
   private static async withLegacyLog(settings: BrokerSettings, logger: Logger): Promise<BrokerServer> {
-    useNativeCrc32();
     const turns = new Turns();
     const own = path.join(settings.directory, directory);
     const hasGroupLog = fs.existsSync(path.join(own, brokerLogDirectory));

@@ -15,6 +15,7 @@ import type { Turns } from "../base/turn.ts";
 import { type DiskMeter, OpenFile } from "./disk-file.ts";
 import { lockDirectory } from "./lock.ts";
 import { PathWatcher } from "./path-watcher.ts";
+import { useSimdCrc } from "./simd-crc.ts";
 import { type Answer, isLockName } from "./socket-lock.ts";
 
 const codes: { readonly [errno: string]: DiskFaultCode } = {
@@ -81,6 +82,8 @@ export class FileDisk implements Disk {
     meter?: DiskMeter,
     onStarved: (file: string) => void = () => undefined,
   ) {
+    // Everything that is stored has a checksum.
+    useSimdCrc();
     this.root = path.resolve(root);
     this.hasAllDrives = root === "/";
     this.turns = turns;

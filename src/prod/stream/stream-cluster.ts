@@ -14,7 +14,6 @@ import { bookieNetwork } from "../ledger/bookie-network.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
-import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { HostRandom } from "../ports/random.ts";
 
 const connectMsMax = 10_000;
@@ -50,7 +49,6 @@ export class StreamCluster {
     distrusted?: (why: string) => void,
   ) {
     const { servers, path } = parseNamespaceUri(uri);
-    useNativeCrc32();
     this.uri = uri;
     this.access = access;
     this.distrusted = distrusted;
