@@ -1,24 +1,12 @@
 import { getU32 } from "../base/bytes.ts";
 import type { WireProtocol } from "../io/wire.ts";
+import { PartialFrame, type ReadBudget } from "./partial-frame.ts";
 
 const lengthBytes = 4;
-/**
- * The buffer for a partial frame has at least this size, and otherwise at most `growth` times the bytes
- * received.
- */
-const incomingBytesMin = 4_096;
-const growth = 4;
 
 /** The size limit for frames sent by the server or by the client. */
 export function sentBytesMax({ frameBytesMax, answerBytesMax }: WireProtocol, byServer: boolean): number {
   return byServer ? (answerBytesMax ?? frameBytesMax) : frameBytesMax;
-}
-
-/** A memory budget for partial frames, shared by several connections. */
-export interface ReadBudget {
-  /** @returns whether the budget had that many bytes. */
-  take(bytes: number): boolean;
-  release(bytes: number): void;
 }
 
 /**
@@ -43,10 +31,7 @@ export class WireReader {
   private at = 0;
   private readonly length = new Uint8Array(lengthBytes);
   private lengthFilled = 0;
-  /** The partial frame: its full length, its buffer, and the bytes received. */
-  private frameBytes = 0;
-  private frame: Uint8Array | undefined;
-  private filled = 0;
+  private partial: PartialFrame | undefined;
 
   /**
    * @param accepting true on the server side, where the peer must start with a four-letter command or a small
@@ -63,7 +48,7 @@ export class WireReader {
   /** Whether the first frame is still outstanding, or a frame is partially received. */
   get isWaiting(): boolean {
     if (this.fault !== undefined || this.word !== undefined) return false;
-    return !this.started || this.frame !== undefined || this.lengthFilled > 0;
+    return !this.started || this.partial !== undefined || this.lengthFilled > 0;
   }
 
   /** Switches to unframed input: each chunk is returned as is. */
@@ -97,8 +82,8 @@ export class WireReader {
   release(): void {
     this.chunks = [];
     this.at = 0;
-    if (this.frame !== undefined) this.budget?.release(this.frame.length);
-    this.frame = undefined;
+    this.partial?.release();
+    this.partial = undefined;
   }
 
   private read(chunk: Uint8Array): Uint8Array | undefined {
@@ -106,7 +91,7 @@ export class WireReader {
       this.at = chunk.length;
       return chunk;
     }
-    return this.frame === undefined ? this.begin(chunk) : this.fill(this.frame, chunk);
+    return this.partial === undefined ? this.begin(chunk) : this.fill(this.partial, chunk);
   }
 
   private begin(chunk: Uint8Array): Uint8Array | undefined {
@@ -126,9 +111,7 @@ export class WireReader {
       this.at += bytes;
       return this.completeFrame(frame);
     }
-    this.frameBytes = bytes;
-    this.frame = emptyBuffer;
-    this.filled = 0;
+    this.partial = new PartialFrame(bytes, this.budget);
     return undefined;
   }
 
@@ -142,29 +125,18 @@ export class WireReader {
     this.fault = `${which} of ${bytes} bytes${shown}, and ${this.protocol.name} allows ${this.bytesMax}`;
   }
 
-  private fill(incoming: Uint8Array, chunk: Uint8Array): Uint8Array | undefined {
-    const end = Math.min(chunk.length, this.at + this.frameBytes - this.filled);
-    const frame = this.ensureCapacity(incoming, this.filled + end - this.at);
-    if (frame === undefined) return undefined;
-    frame.set(chunk.subarray(this.at, end), this.filled);
-    this.filled += end - this.at;
-    this.at = end;
-    if (this.filled < this.frameBytes) return undefined;
-    this.budget?.release(frame.length);
-    this.frame = undefined;
-    return this.completeFrame(frame);
-  }
-
-  private ensureCapacity(frame: Uint8Array, bytes: number): Uint8Array | undefined {
-    if (bytes <= frame.length) return frame;
-    const larger = Math.min(this.frameBytes, Math.max(incomingBytesMin, growth * bytes));
-    if (this.budget?.take(larger - frame.length) === false) {
+  private fill(partial: PartialFrame, chunk: Uint8Array): Uint8Array | undefined {
+    const end = partial.add(chunk, this.at);
+    if (end < 0) {
       this.fault = "no memory for its frame: partial frames of other connections have used up the budget";
       return undefined;
     }
-    this.frame = new Uint8Array(larger);
-    this.frame.set(frame.subarray(0, this.filled));
-    return this.frame;
+    this.at = end;
+    const frame = partial.complete;
+    if (frame === undefined) return undefined;
+    partial.release();
+    this.partial = undefined;
+    return this.completeFrame(frame);
   }
 
   private completeFrame(frame: Uint8Array): Uint8Array {
@@ -173,5 +145,3 @@ export class WireReader {
     return frame;
   }
 }
-
-const emptyBuffer: Uint8Array = new Uint8Array(0);

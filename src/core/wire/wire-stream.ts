@@ -10,7 +10,8 @@ import type {
   WireProtocol,
 } from "../io/wire.ts";
 import { contain } from "./containment.ts";
-import { type ReadBudget, sentBytesMax, WireReader } from "./wire-reader.ts";
+import type { ReadBudget } from "./partial-frame.ts";
+import { sentBytesMax, WireReader } from "./wire-reader.ts";
 
 const lengthBytes = 4;
 /** Frames up to this size are copied into the slab after their length prefix. */

@@ -1,6 +1,7 @@
 import type * as net from "node:net";
 import { getU32, putU32 } from "../../core/base/bytes.ts";
 import { type CloseReason, frameBytesMax } from "../../core/io/network.ts";
+import { PartialFrame } from "../../core/wire/partial-frame.ts";
 import type { Duplex, OutgoingFrame } from "./frame-stream.ts";
 
 /**
@@ -14,12 +15,6 @@ const errorMarker = 0xffff_ffff;
 
 /** Frames up to this size are coalesced, because one buffer is cheaper to write than many small ones. */
 const copiedBytesMax = 4_096;
-/**
- * The buffer of a partly received frame has at least this size, and at most `growth` times the bytes
- * received.
- */
-const incomingBytesMin = 4_096;
-const growth = 4;
 /** How long a closing connection may stall, with unsent bytes or without a reply, before it is destroyed. */
 const endMsMax = 1_000;
 
@@ -157,10 +152,7 @@ export class FrameParser {
   private bytesMax: number;
   private readonly length = new Uint8Array(lengthBytes);
   private lengthFilled = 0;
-  /** The partly received frame: its length, its buffer, and the bytes received. */
-  private frameBytes = 0;
-  private frame: Uint8Array | undefined;
-  private filled = 0;
+  private partial: PartialFrame | undefined;
   /** Total bytes received, now and at the last stall check. */
   private received = 0;
   private receivedBefore = 0;
@@ -185,7 +177,7 @@ export class FrameParser {
     this.received += chunk.length;
     while (at < chunk.length) {
       if (this.ending !== undefined) return "left";
-      const next = this.frame === undefined ? this.begin(chunk, at) : this.fill(this.frame, chunk, at);
+      const next = this.partial === undefined ? this.begin(chunk, at) : this.fill(this.partial, chunk, at);
       if (next < 0) {
         this.ending = "protocol";
         this.release();
@@ -198,7 +190,7 @@ export class FrameParser {
 
   /** Abandons a partly received frame if nothing has arrived since the last call. @returns whether it did. */
   abortIfStalled(): boolean {
-    const still = this.frame !== undefined && this.received === this.receivedBefore;
+    const still = this.partial !== undefined && this.received === this.receivedBefore;
     this.receivedBefore = this.received;
     if (!still) return false;
     this.ending = "timeout";
@@ -208,35 +200,20 @@ export class FrameParser {
 
   /** Discards the partly received frame. */
   release(): void {
-    if (this.frame !== undefined) this.limits?.budget.release(this.frame.length);
-    this.frame = undefined;
+    this.partial?.release();
+    this.partial = undefined;
   }
 
   /** @returns the next offset in the chunk; -1 if the budget is exhausted. */
-  private fill(incoming: Uint8Array, chunk: Uint8Array, at: number): number {
-    const end = Math.min(chunk.length, at + this.frameBytes - this.filled);
-    const frame = this.grow(incoming, this.filled + end - at);
-    if (frame === undefined) return -1;
-    frame.set(chunk.subarray(at, end), this.filled);
-    this.filled += end - at;
-    if (this.filled === this.frameBytes) {
+  private fill(partial: PartialFrame, chunk: Uint8Array, at: number): number {
+    const end = partial.add(chunk, at);
+    if (end < 0) this.limits?.onBudgetExceeded();
+    const frame = partial.complete;
+    if (frame !== undefined) {
       this.release();
       this.give(frame);
     }
     return end;
-  }
-
-  /** Grows the buffer with the bytes received, so that merely claiming a large length allocates nothing. */
-  private grow(frame: Uint8Array, bytes: number): Uint8Array | undefined {
-    if (bytes <= frame.length) return frame;
-    const larger = Math.min(this.frameBytes, Math.max(incomingBytesMin, growth * bytes));
-    if (this.limits?.budget.take(larger - frame.length) === false) {
-      this.limits.onBudgetExceeded();
-      return undefined;
-    }
-    this.frame = new Uint8Array(larger);
-    this.frame.set(frame.subarray(0, this.filled));
-    return this.frame;
   }
 
   private begin(chunk: Uint8Array, from: number): number {
@@ -256,9 +233,7 @@ export class FrameParser {
       this.give(new Uint8Array(chunk.buffer, chunk.byteOffset + at, length));
       return at + length;
     }
-    this.frameBytes = length;
-    this.frame = emptyFrame;
-    this.filled = 0;
+    this.partial = new PartialFrame(length, this.limits?.budget);
     return at;
   }
 
@@ -267,5 +242,3 @@ export class FrameParser {
     this.take(frame);
   }
 }
-
-const emptyFrame: Uint8Array = new Uint8Array(0);

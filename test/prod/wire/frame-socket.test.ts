@@ -173,6 +173,7 @@ describe("frames on a socket", () => {
     expect(refused).to.equal(1);
     first.release();
     expect(second.push(new Uint8Array(1_000))).to.equal("more");
+    expect(second.push(new Uint8Array(4_000))).to.equal("more");
     expect(second.push(new Uint8Array(4_000))).to.equal("broken");
     expect(budget.available).to.equal(10_000);
   });
