@@ -79,6 +79,11 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return result;
 }
 
+/** A frame that was passed to `Connection.send`, as one buffer. A single piece is not copied. */
+export function joinPieces(first: Uint8Array, rest: readonly Uint8Array[] = []): Uint8Array {
+  return rest.length === 0 ? first : concatBytes([first, ...rest]);
+}
+
 /**
  * Allocates small byte ranges from shared blocks, because allocating a buffer for each costs more than
  * filling it. A retained range keeps its whole block alive.
@@ -148,6 +153,12 @@ export class ByteWriter {
     this.buffer.set(partial);
     this.start = 0;
     this.end = partial.length;
+  }
+
+  /** Ensures that this many more bytes fit. A writer that grows field by field copies a large message several times. */
+  expect(bytes: number): this {
+    if (this.end + bytes > this.buffer.length) this.startNewBlock(bytes);
+    return this;
   }
 
   /** Reserves space for fields that the caller writes directly. @returns the offset in `block`. */

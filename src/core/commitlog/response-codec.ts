@@ -77,9 +77,10 @@ export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number
     case "appended":
       return encodeAppended(w, m, version);
     case "entry":
-      return encodeEntry(w, m.entry);
+      return encodeEntry(w.expect(bytesOfEntry(m.entry)), m.entry);
     case "entries":
       w.u64(m.next).index(m.commitIndex).u32(m.entries.length);
+      w.expect(m.entries.reduce((bytes, entry) => bytes + bytesOfEntry(entry), 0));
       for (const entry of m.entries) encodeEntry(w, entry);
       return;
     case "query-answered":
@@ -113,12 +114,17 @@ function encodeAppended(w: ByteWriter, { runs, outcomes }: Appended, version: nu
   for (const run of runs) w.u64(run.first).u32(run.count).u64(run.term);
   if (outcomes === undefined || version < 4) return;
   w.u32(outcomes.length);
+  w.expect(outcomes.reduce((bytes, outcome) => bytes + 5 + (outcome?.length ?? 0), 0));
   for (const outcome of outcomes) w.u8(outcome === undefined ? 0 : 1).bytes(outcome ?? emptyBytes);
 }
 
 function frameTypeOf(m: ClientResponse): FrameType {
   if (m.type === "entry" && m.entry.refused !== undefined) return "entry-with-refusal";
   return m.type === "entries" && m.entries[0]?.refused !== undefined ? "entries-with-refusals" : m.type;
+}
+
+function bytesOfEntry({ body, refused }: LogEntry): number {
+  return 20 + body.length + (refused === undefined ? 0 : 1);
 }
 
 function encodeEntry(w: ByteWriter, { index, term, body, refused }: LogEntry): void {

@@ -9,7 +9,7 @@ import {
   type ServiceDefinition,
   status,
 } from "@grpc/grpc-js";
-import { concatBytes } from "../../core/base/bytes.ts";
+import { joinPieces } from "../../core/base/bytes.ts";
 import type { CloseReason } from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
 import { addReportService } from "../report/report-service.ts";
@@ -166,7 +166,7 @@ function callDuplex(call: AnyCall, onEnd: () => void): Duplex {
   return {
     write: (frames, done) =>
       call.write(
-        frames.map(({ first, rest }) => (rest.length === 0 ? first : concatBytes([first, ...rest]))),
+        frames.map(({ first, rest }) => joinPieces(first, rest)),
         done,
       ),
     end: () => {

@@ -19,6 +19,7 @@ import { decodeRequest, encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse, encodeResponse } from "#core/commitlog/response-codec";
 import { frameBytesMax } from "#core/io/network";
 import { anyRequest, anyResponse } from "#soak/fuzz/client-messages";
+import { allocationsOf } from "../../support/allocations.ts";
 import { bytes } from "./log-builder.ts";
 import { anyStatus, goldenRequests, goldenResponses } from "./protocol-messages.ts";
 
@@ -306,5 +307,25 @@ describe("runs of indexes", () => {
       { first: 4, count: 3, term: 2 },
       { first: 9, count: 1, term: 2 },
     ]);
+  });
+});
+
+describe("a large response to a client", () => {
+  const body = new Uint8Array(5_000);
+
+  it("is allocated once, in its own size", () => {
+    const responses = [undefined, true].flatMap((refused) => {
+      const entry = { index: 1, term: 1, body, refused };
+      return [
+        { type: "entry", requestId: 1, entry },
+        { type: "entries", requestId: 1, next: 2, commitIndex: 1, entries: Array(200).fill(entry) },
+      ];
+    });
+    for (const response of responses) {
+      const writer = new ByteWriter(1_024).expect(1);
+      const allocations = allocationsOf(() => encodeResponse(writer, response));
+      expect(allocations).to.have.length(1);
+      expect(allocations[0] - writer.finish().length).to.be.within(0, 64);
+    }
   });
 });

@@ -1,4 +1,4 @@
-import { concatBytes } from "../../base/bytes.ts";
+import { joinPieces } from "../../base/bytes.ts";
 import { mebibyte } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Address, Connection, ConnectionEvents, Listener, Network, Service } from "../../io/network.ts";
@@ -77,7 +77,7 @@ class MemoryEnd implements Connection {
       this.refused = true;
       return false;
     }
-    const complete = rest.length === 0 ? frame : concatBytes([frame, ...rest]);
+    const complete = joinPieces(frame, rest);
     this.queued += complete.length;
     this.clock.soon(() => this.deliver(complete));
     return true;

@@ -269,6 +269,7 @@ export function encodeRecords(
   entries: readonly Entry[],
 ): Uint8Array {
   putLogEnd(beginFrame(writer, "records", group), before);
+  writer.expect(entries.reduce((bytes, { size }) => bytes + size, 0));
   for (const entry of entries) writer.raw(entry.block, entry.offset, entry.offset + entry.size);
   return writer.finish();
 }
