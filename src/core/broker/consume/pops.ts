@@ -1,4 +1,3 @@
-import { concatBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
@@ -9,7 +8,7 @@ import { type Located, orElse } from "../index/message-index.ts";
 import { aboutSubscription } from "../objects.ts";
 import type { Sends } from "../produce/sends.ts";
 import { deadLetterTopicOf, requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
-import { decodeMessage, encodeMessage, withOffsets } from "../protocol/message.ts";
+import { decodeMessage, encodeMessage, joinMessages, type OutgoingMessage } from "../protocol/message.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply } from "../protocol/remoting-server.ts";
 import type { Receipt } from "../state/deliveries.ts";
@@ -350,7 +349,7 @@ export class Pops {
       if (this.isOpen) this.surplus.add(group, topic, surplus);
       for (const receipt of receipts.slice(messages.length))
         this.settleOrExtend(topic, { ...receipt, until: this.now }, () => undefined);
-      const delivered: { readonly receipt: string; readonly message: Uint8Array }[] = [];
+      const delivered: (OutgoingMessage & { readonly receipt: string })[] = [];
       let denied: RemotingResponse | undefined;
       for (const [at, receipt] of receipts.entries()) {
         const message = messages[at];
@@ -367,14 +366,16 @@ export class Pops {
         if (this.shouldDeliver(pending, receipt, message, id))
           delivered.push({
             receipt: texts[at] as string,
-            message: withOffsets(popped, shown[at] as number, id),
+            message: popped,
+            queueOffset: shown[at] as number,
+            commitLogOffset: id,
           });
       }
       if (delivered.length === 0 && denied !== undefined) return pending.reply(denied);
       // Another consumer got there first, or nothing matched the filter.
       pending.hasSkipped = pending.filter !== everything;
       if (delivered.length === 0) return this.wait(pending);
-      const body = concatBytes(delivered.map(({ message }) => message));
+      const body = joinMessages(delivered);
       this.context.statistics.got(topic, group, delivered.length, body.length);
       pending.reply({ fields: { receipts: delivered.map(({ receipt }) => receipt).join(" ") }, body });
     });

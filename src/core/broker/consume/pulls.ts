@@ -1,4 +1,3 @@
-import { concatBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
@@ -8,7 +7,7 @@ import { type BrokerContext, noTopic } from "../context.ts";
 import { orElse } from "../index/message-index.ts";
 import { BrokerProperties } from "../protocol/broker-properties.ts";
 import { responseCodes } from "../protocol/codes.ts";
-import { setReconsumed } from "../protocol/message.ts";
+import { joinMessages, type OutgoingMessage } from "../protocol/message.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import type { RemotingResponse, Reply } from "../protocol/remoting-server.ts";
 import type { BrokerState } from "../state/broker-state.ts";
@@ -186,7 +185,7 @@ export class Pulls {
   private *read(pull: Pull, queue: Queue): Task<RemotingResponse> {
     const { offset, filter, countMax, bytesMax } = pull;
     const scan = new FilterScan(this.context, filter);
-    const matching: Uint8Array[] = [];
+    const matching: OutgoingMessage[] = [];
     const owed = new Unacknowledged(
       this.context.state,
       pull.isBroadcast ? undefined : pull.group,
@@ -226,11 +225,14 @@ export class Pulls {
           return this.found(pull, next, matching);
         else {
           bytes += inspection.message.length;
-          const shown = this.context.state.clientOffsets.toClient(queue, next);
-          const message = this.properties.addTo(inspection.message, shown, entry.commitLogOffset);
-          const attempts = owed.attemptsAt(next);
-          if (attempts !== undefined) setReconsumed(message, attempts);
-          matching.push(message);
+          matching.push(
+            this.properties.addTo({
+              message: inspection.message,
+              queueOffset: this.context.state.clientOffsets.toClient(queue, next),
+              commitLogOffset: entry.commitLogOffset,
+              reconsumed: owed.attemptsAt(next),
+            }),
+          );
         }
         next = owed.next(next + 1);
         if (matching.length === countMax) return this.found(pull, next, matching);
@@ -240,11 +242,11 @@ export class Pulls {
     return this.found(pull, next, matching);
   }
 
-  private found(pull: Pull, next: number, messages: readonly Uint8Array[]): RemotingResponse {
+  private found(pull: Pull, next: number, messages: readonly OutgoingMessage[]): RemotingResponse {
     checkPulled(pull, next, messages.length);
     const fields = this.offsetFields(pull, next);
     if (messages.length > 0) {
-      const body = concatBytes(messages);
+      const body = joinMessages(messages);
       this.context.statistics.got(pull.topic, pull.group, messages.length, body.length);
       return { remark: "FOUND", fields, body };
     }

@@ -1,4 +1,5 @@
 import type { NodeId } from "../../base/brand.ts";
+import { joinPieces } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { MemberNetwork } from "../../io/member-network.ts";
 import type { AcceptedEvents, WireConnection } from "../../io/wire.ts";
@@ -36,8 +37,8 @@ export function executeAsClient(
 ): void {
   const connection: WireConnection = {
     remote: client,
-    send: (response) => {
-      respond(response);
+    send: (first, rest) => {
+      respond(joinPieces(first, rest));
       return true;
     },
     close: () => respond(encodeResponse(0, unreadable)),

@@ -1,8 +1,7 @@
-import { putU16, putU32 } from "../../base/bytes.ts";
 import { propertiesBytesMax } from "../limits.ts";
 import type { MessagingSettings } from "../messaging-settings.ts";
 import { readable } from "./long-properties.ts";
-import { joinProperties, propertiesBytesOf, withOffsets } from "./message.ts";
+import { joinProperties, type OutgoingMessage, propertiesBytesOf } from "./message.ts";
 
 const separator = 2;
 
@@ -12,22 +11,23 @@ const separator = 2;
  */
 export class BrokerProperties {
   private readonly encoded: Uint8Array;
+  /** The same after a separator. */
+  private readonly separated: Uint8Array;
 
   constructor({ cluster, region, isTraceOn }: MessagingSettings) {
     const added = { MSG_REGION: region, TRACE_ON: String(isTraceOn), CLUSTER: cluster };
-    this.encoded = new TextEncoder().encode(`\u0002${joinProperties(Object.entries(added))}`);
+    this.separated = new TextEncoder().encode(`\u0002${joinProperties(Object.entries(added))}`);
+    this.encoded = this.separated.subarray(1);
   }
 
-  /** As `readable`. A message whose own properties leave no space does not get the broker's. */
-  addTo(message: Uint8Array, queueOffset: number, commitLogOffset: number): Uint8Array {
-    const [size, own] = [message.length, propertiesBytesOf(message)];
+  /** As `readable`, but usually without a copy. A message whose own properties leave no space does not get the broker's. */
+  addTo(stored: OutgoingMessage): OutgoingMessage {
+    const { message, queueOffset, commitLogOffset, reconsumed } = stored;
+    const own = propertiesBytesOf(message);
     // Of two properties with the same name, clients keep the last.
-    const added = own === 0 || message[size - 1] === separator ? this.encoded.subarray(1) : this.encoded;
-    if (own + added.length > propertiesBytesMax) return readable(message, queueOffset, commitLogOffset);
-    const longer = withOffsets(message, queueOffset, commitLogOffset, added.length);
-    longer.set(added, size);
-    putU32(longer, 0, longer.length);
-    putU16(longer, size - own - 2, own + added.length);
-    return longer;
+    const addedProperties = own === 0 || message.at(-1) === separator ? this.encoded : this.separated;
+    if (own + addedProperties.length > propertiesBytesMax)
+      return { ...stored, message: readable(message, queueOffset, commitLogOffset) };
+    return { message, queueOffset, commitLogOffset, addedProperties, reconsumed };
   }
 }

@@ -106,18 +106,45 @@ const hostAt = (from: Uint8Array, position: number): Host => ({
   port: getU32(from, position + 4),
 });
 
-/** Returns a copy of the message with its queue offset and commit log offset set, and `spare` bytes after it. */
-export function withOffsets(
-  message: Uint8Array,
-  queueOffset: number,
-  commitLogOffset: number,
-  spare = 0,
-): Uint8Array {
-  const copy = transientBytes(message.length + spare);
-  copy.set(message);
-  putU64(copy, at.queueOffset, queueOffset);
-  putU64(copy, at.commitLogOffset, commitLogOffset);
-  return copy;
+/** A stored message, and what is changed in it on delivery. */
+export interface OutgoingMessage {
+  readonly message: Uint8Array;
+  readonly queueOffset: number;
+  readonly commitLogOffset: number;
+  /** Encoded properties to append to its own. Together they must not exceed the limit. */
+  readonly addedProperties?: Uint8Array | undefined;
+  /** Replaces the stored number of redeliveries. */
+  readonly reconsumed?: number | undefined;
+}
+
+/** The body of a response, for which each message is copied once. The stored messages are unchanged. */
+export function joinMessages(messages: readonly OutgoingMessage[]): Uint8Array {
+  let bytes = 0;
+  for (const { message, addedProperties } of messages)
+    bytes += message.length + (addedProperties?.length ?? 0);
+  const body = transientBytes(bytes);
+  let start = 0;
+  for (const { message, queueOffset, commitLogOffset, addedProperties, reconsumed } of messages) {
+    let end = start + message.length;
+    body.set(message, start);
+    putU64(body, start + at.queueOffset, queueOffset);
+    putU64(body, start + at.commitLogOffset, commitLogOffset);
+    if (reconsumed !== undefined) putU32(body, start + at.reconsumed + layoutOf(message).both, reconsumed);
+    if (addedProperties !== undefined) {
+      const own = propertiesBytesOf(message);
+      putU16(body, end - own - 2, own + addedProperties.length);
+      body.set(addedProperties, end);
+      end += addedProperties.length;
+      putU32(body, start, end - start);
+    }
+    start = end;
+  }
+  return body;
+}
+
+/** Returns a copy of the message with its queue offset and commit log offset set. */
+export function withOffsets(message: Uint8Array, queueOffset: number, commitLogOffset: number): Uint8Array {
+  return joinMessages([{ message, queueOffset, commitLogOffset }]);
 }
 
 /**
@@ -149,6 +176,12 @@ export const propertiesRangeOf = (message: Uint8Array): { readonly from: number;
   to: Math.min(message.length, getU32(message, 0)),
 });
 
+/** A view of the body. This is much cheaper than `decodeMessage`. */
+export function messageBodyOf(message: Uint8Array): Uint8Array {
+  const { bodyStart, bodyEnd } = layoutOf(message);
+  return message.subarray(bodyStart, bodyEnd);
+}
+
 export function propertiesBytesOf(message: Uint8Array): number {
   const { from, to } = propertiesRangeOf(message);
   return to - from;
@@ -157,11 +190,6 @@ export function propertiesBytesOf(message: Uint8Array): number {
 /** Changes a message in place. */
 export function setStoredAt(message: Uint8Array, storedAt: number): void {
   putU64(message, at.storedAt + layoutOf(message).born, storedAt);
-}
-
-/** Changes a message in place. */
-export function setReconsumed(message: Uint8Array, reconsumed: number): void {
-  putU32(message, at.reconsumed + layoutOf(message).both, reconsumed);
 }
 
 /** The fields that decide where a message is enqueued. This is much cheaper than `decodeMessage`. */

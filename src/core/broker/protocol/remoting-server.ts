@@ -1,3 +1,4 @@
+import { joinPieces } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import { mebibyte } from "../../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../../io/wire.ts";
@@ -10,6 +11,7 @@ import type { RequestRules } from "./request-rules.ts";
 import { InvalidRequest } from "./shapes.ts";
 import { whyUnsupported } from "./unsupported.ts";
 
+/** Its body may be sent without a copy, so it must not change afterwards. */
 export type RemotingResponse = Partial<Pick<RemotingCommand, "code" | "remark" | "fields" | "body">>;
 export const refuse = (code: number, remark: string): RemotingResponse => ({ code, remark });
 
@@ -73,7 +75,7 @@ export class RemotingConnection implements AcceptedEvents {
   private readonly connection: WireConnection;
   private readonly service: RemotingService;
   /** Responses for which the connection has no buffer space yet. */
-  private readonly unsent: Uint8Array[] = [];
+  private readonly unsent: ResponsePieces[] = [];
   private readonly waitingReads: (() => void)[] = [];
   private reads = 0;
   private requests = 0;
@@ -139,11 +141,11 @@ export class RemotingConnection implements AcceptedEvents {
     this.requestBytes += bytes;
     const reply: Reply = (response) => {
       if (hasResponded) return;
-      const frame = isOneWay || !this.isOpen ? undefined : encodeResponse(opaque, response);
+      const frame = isOneWay || !this.isOpen ? undefined : encodePieces(opaque, response);
       hasResponded = true;
       this.requests -= 1;
       this.requestBytes -= bytes;
-      if (frame !== undefined && (this.unsent.length > 0 || !this.connection.send(frame)))
+      if (frame !== undefined && (this.unsent.length > 0 || !this.connection.send(frame.first, frame.rest)))
         this.unsent.push(frame);
       this.pace();
     };
@@ -194,7 +196,7 @@ export class RemotingConnection implements AcceptedEvents {
   }
 
   drained(): void {
-    const refused = this.unsent.findIndex((frame) => !this.connection.send(frame));
+    const refused = this.unsent.findIndex((frame) => !this.connection.send(frame.first, frame.rest));
     this.unsent.splice(0, refused === -1 ? this.unsent.length : refused);
     this.pace();
   }
@@ -214,14 +216,39 @@ export class RemotingConnection implements AcceptedEvents {
   }
 }
 
+/** A frame in the form of `Connection.send`. */
+interface ResponsePieces {
+  readonly first: Uint8Array;
+  readonly rest?: readonly Uint8Array[];
+}
+
+/** A larger body is sent as a piece of its own, without a copy. */
+const copiedBodyBytesMax = 4_096;
+
 /** A response above the protocol's limit would close the connection, and fail every other request on it. */
-export function encodeResponse(
+function encodePieces(
   opaque: number,
   { code = responseCodes.success, remark, fields = {}, body = noBody }: RemotingResponse,
-): Uint8Array {
-  const frame = encodeCommand({ code, opaque, isResponse: true, isOneWay: false, remark, fields, body });
+): ResponsePieces {
+  const isCopied = body.length <= copiedBodyBytesMax;
+  const copied = isCopied ? body : noBody;
+  const first = encodeCommand({
+    code,
+    opaque,
+    isResponse: true,
+    isOneWay: false,
+    remark,
+    fields,
+    body: copied,
+  });
+  const bytes = first.length + body.length - copied.length;
   const { frameBytesMax } = remotingProtocol;
-  if (frame.length <= frameBytesMax) return frame;
-  const why = `the response has ${frame.length} bytes, but a frame holds at most ${frameBytesMax}; request less data`;
-  return encodeResponse(opaque, refuse(responseCodes.systemError, why));
+  if (bytes <= frameBytesMax) return isCopied ? { first } : { first, rest: [body] };
+  const why = `the response has ${bytes} bytes, but a frame holds at most ${frameBytesMax}; request less data`;
+  return encodePieces(opaque, refuse(responseCodes.systemError, why));
+}
+
+export function encodeResponse(opaque: number, response: RemotingResponse): Uint8Array {
+  const { first, rest } = encodePieces(opaque, response);
+  return joinPieces(first, rest);
 }

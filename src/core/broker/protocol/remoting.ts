@@ -74,7 +74,9 @@ export function decodeCommand(frame: Uint8Array): RemotingCommand {
   const length = getU32(frame, 0) & 0xff_ffff;
   if (length > frame.length - 4 || length > headerBytesMax) throw malformed();
   const header = frame.subarray(4, 4 + length);
-  const body = transientCopy(frame.subarray(4 + length));
+  const view = new Uint8Array(frame.buffer, frame.byteOffset + 4 + length, frame.length - 4 - length);
+  // A small body must not keep a large buffer alive.
+  const body = 2 * view.length < frame.buffer.byteLength ? transientCopy(view) : view;
   try {
     if (form === jsonForm) return withJsonHeader(header, body);
     if (form === binaryForm) return withBinaryHeader(header, body);

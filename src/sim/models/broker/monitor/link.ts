@@ -1,3 +1,4 @@
+import { joinPieces } from "../../../../core/base/bytes.ts";
 import { millisecond } from "../../../../core/base/units.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
@@ -139,7 +140,7 @@ export class MonitoredLink {
       get queuedBytes() {
         return wire.queuedBytes;
       },
-      send: (bytes) => this.send(wire, bytes),
+      send: (first, rest) => this.send(wire, first, rest),
       close: () => (this.isOpen ? this.close(() => wire.close()) : wire.close()),
       pause: () => wire.pause(),
       resume: () => wire.resume(),
@@ -245,15 +246,15 @@ export class MonitoredLink {
     };
   }
 
-  private send(wire: WireConnection, bytes: Uint8Array): boolean {
+  private send(wire: WireConnection, first: Uint8Array, rest?: readonly Uint8Array[]): boolean {
     const { model } = this;
-    const frame = readFrame(bytes);
+    const frame = readFrame(joinPieces(first, rest));
     if (frame !== undefined && (frame.flag & responseFlag) === 0) {
       const observer = model.requestsToClients.get(frame.code);
       if (observer === undefined)
         model.fail(model.checker, [aboutGroup], `the server sends ${requestName(frame.code)} to a client`);
       const responded = observer?.(this, frame);
-      const isSent = wire.send(bytes);
+      const isSent = wire.send(first, rest);
       if (!isSent) responded?.(undefined);
       else if (responded !== undefined) this.calls.set(frame.opaque, responded);
       return isSent;
@@ -267,7 +268,7 @@ export class MonitoredLink {
     if (this.isForwarded) model.responded?.(exchange.request, frame, this);
     const isFull = !this.isForwarded && model.isBufferFull();
     if (isFull) model.clock.at(model.clock.monotonic() + fullBufferTime, () => this.drained());
-    if (isFull || !wire.send(bytes)) {
+    if (isFull || !wire.send(first, rest)) {
       this.isBlocked = true;
       for (const one of this.exchanges.values()) one.isLate = true;
       return false;
