@@ -1128,6 +1128,7 @@ interface LedgerRange extends CallOptions {
   readonly after?: number | null | undefined;
   readonly to?: number;
   readonly follow?: boolean;
+  readonly copy?: boolean;
   readonly timeoutMs?: number;
 }
 
@@ -1740,6 +1741,7 @@ interface ReadStreamOptions extends CallOptions {
   readonly after?: StreamPosition | null | undefined;
   readonly follow?: boolean;
   readonly recover?: boolean;
+  readonly copy?: boolean;
   readonly timeoutMs?: number;
 }
 
@@ -2417,7 +2419,7 @@ interface TailEnd {
   readonly next: number;
 }
 
-interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "from"> {
+interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "copy" | "from"> {
   readonly from?: number | "start" | "end" | undefined;
 }
 
@@ -2439,6 +2441,7 @@ interface TailOptions {
   } | null | undefined;
   readonly follow?: boolean;
   readonly outcomes?: boolean;
+  readonly copy?: boolean;
   readonly timeoutMs?: number;
   readonly signal?: Signal;
 }

@@ -81,6 +81,24 @@ export function clientContract(name: string, subject: Subject): void {
       expect(await stored()).to.deep.equal(words);
     });
 
+    it("yields views with `copy: false`, which later reads do not overwrite", async () => {
+      const words = Array.from({ length: 300 }, (_, n) => `entry ${n} `.repeat(1 + 5 * n));
+      await Promise.all(words.map((word) => session.append(word)));
+      const views: Uint8Array[] = [];
+      for await (const { data } of session.tail({ after: start, follow: false, copy: false }))
+        views.push(data);
+      expect(await stored()).to.deep.equal(words);
+      expect(views.map(text)).to.deep.equal(words);
+      for (const data of views) {
+        expect(data.buffer.byteLength).to.be.above(data.length);
+        // The `slice` of a Buffer would not copy.
+        expect(data.slice().buffer.byteLength).to.equal(data.length);
+      }
+      expect(await failure(() => texts(session.tail({ follow: false, copy: "no" })))).to.equal(
+        `${codes.badArgument} never`,
+      );
+    });
+
     it("starts a tail at `from`, or with the entry that follows `after`", async () => {
       const [, second, last] = await Promise.all(["a", "b", "c"].map((data) => session.append(data)));
       expect(await texts(session.tail({ from: second, follow: false }))).to.deep.equal(["b", "c"]);

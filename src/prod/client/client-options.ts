@@ -87,6 +87,11 @@ export interface TailOptions {
   readonly follow?: boolean;
   /** With true, each entry has `refused`. The log must run a program. By default false. */
   readonly outcomes?: boolean;
+  /**
+   * With false, `data` is a view into a buffer that other entries share, which is faster. Do not modify or transfer it,
+   * and copy what you keep. By default true.
+   */
+  readonly copy?: boolean;
   /** With `follow: false`, how long to wait for the next entries. By default the client's timeout. */
   readonly timeoutMs?: number;
   /** Aborting it makes the loop throw LogError `cancelled`. */

@@ -193,7 +193,7 @@ export class LogClient {
     const entry = await this.call<WireEntry>(options, (done, started) =>
       started(this.client.get(checkedIndex(index), read, done)),
     );
-    return copyOf(entry);
+    return entryOf(entry, true);
   }
 
   /**
@@ -349,12 +349,20 @@ export class LogClient {
     end: AbortSignal,
     given: TailOptions,
   ): AsyncGenerator<LogEntry, void, undefined> {
-    const signal = checkedSignal(given, ["from", "after", "follow", "outcomes"]);
-    const { after: position, from: start, follow: follows, outcomes = false, ...options } = given;
+    const signal = checkedSignal(given, ["from", "after", "follow", "outcomes", "copy"]);
+    const {
+      after: position,
+      from: start,
+      follow: follows,
+      outcomes = false,
+      copy: copies,
+      ...options
+    } = given;
     const { after, afterTerm } = checkedAfter(position);
     if (after !== undefined && start !== undefined)
       throw new LogError("bad-configuration", "pass either from or after, not both");
     const follow = checkedSwitch(follows ?? true, "follow");
+    const copy = checkedSwitch(copies ?? true, "copy");
     checkedSwitch(outcomes, "outcomes");
     const first = after === undefined ? await this.firstIndex(start, follow, options, end) : after + 1;
     const from = first === "first" ? 0 : first;
@@ -372,7 +380,7 @@ export class LogClient {
         for (const entry of batch) {
           // The tail was cancelled, so drop the rest of the batch. The next read throws the reason.
           if (signal?.aborted === true || this.closed) break;
-          yield copyOf(entry);
+          yield entryOf(entry, copy);
         }
         this.begin();
       }
@@ -490,7 +498,7 @@ export class LogClient {
 }
 
 /** The body is a view into a frame. */
-function copyOf({ index, term, body, refused }: WireEntry): LogEntry {
-  const data = body.slice();
+function entryOf({ index, term, body, refused }: WireEntry, copy: boolean): LogEntry {
+  const data = copy ? body.slice() : body;
   return refused === undefined ? { index, term, data } : { index, term, data, refused };
 }

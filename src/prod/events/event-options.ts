@@ -30,7 +30,7 @@ export interface ReadEventsOptions extends CallOptions {
 }
 
 /** The options of `EventClient.tail`. A commit can be passed as `after`. */
-export interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "from"> {
+export interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "copy" | "from"> {
   /** The first index in the log, or "end" for new commits only. By default "start". */
   readonly from?: number | "start" | "end" | undefined;
 }

@@ -39,6 +39,7 @@ export function checkedEntryId(id: number, what = "the entry id"): number {
 
 export type CheckedRange = Omit<EntryStreamOptions, "from"> & {
   readonly from: NonNullable<LedgerRange["from"]>;
+  readonly copy: boolean;
 };
 
 export function checkedRange(range: LedgerRange, followsByDefault: boolean): CheckedRange {
@@ -51,6 +52,7 @@ export function checkedRange(range: LedgerRange, followsByDefault: boolean): Che
     from: after === undefined ? first : checkedEntryId(after, "after") + 1,
     to: to === Number.POSITIVE_INFINITY ? to : checkedEntryId(to, "to"),
     follow: argument(() => checkedSwitch(range.follow ?? followsByDefault, "follow")),
+    copy: argument(() => checkedSwitch(range.copy ?? true, "copy")),
   };
 }
 

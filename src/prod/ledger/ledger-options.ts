@@ -102,8 +102,13 @@ export interface LedgerRange extends CallOptions {
   readonly to?: number;
   /** Wait for new entries until the ledger is closed. By default true for `tail`, and false for `read`. */
   readonly follow?: boolean;
+  /**
+   * With false, `data` is a view into a buffer that other entries share, which is faster. Do not modify or transfer it,
+   * and copy what you keep. By default true.
+   */
+  readonly copy?: boolean;
   /** Without `follow`, how long to wait for the next entry. By default the client's timeout. */
   readonly timeoutMs?: number;
 }
 
-export const rangeNames: readonly (keyof LedgerRange)[] = ["from", "after", "to", "follow"];
+export const rangeNames: readonly (keyof LedgerRange)[] = ["from", "after", "to", "follow", "copy"];

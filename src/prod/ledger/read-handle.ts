@@ -11,9 +11,9 @@ import { awaitedBookies, type ClientContext, faultFor } from "./client-context.t
 import { type CheckedRange, checkedEntryId, checkedRange } from "./ledger-input.ts";
 import { type LedgerEntry, type LedgerRange, rangeNames } from "./ledger-options.ts";
 
-function entryOf({ entryId, payload }: Entry): LedgerEntry {
-  // Copy, so that a small entry does not retain the network buffer.
-  return { entryId, data: payload.slice() };
+/** The payload is a view into a network buffer. */
+function entryOf({ entryId, payload }: Entry, copy: boolean): LedgerEntry {
+  return { entryId, data: copy ? payload.slice() : payload };
 }
 
 /** A ledger opened for reading. */
@@ -67,7 +67,7 @@ export class ReadHandle {
       if (wanted > reader.lastAddConfirmed && !reader.isClosed) reader.update(read);
       else read(undefined);
     });
-    return entryOf(entry);
+    return entryOf(entry, true);
   }
 
   /** Fetches the last add confirmed of an open ledger from its bookies. @returns `lastAddConfirmed`. */
@@ -110,7 +110,7 @@ export class ReadHandle {
     range: CheckedRange,
     limits: CallLimits,
   ): AsyncGenerator<LedgerEntry, void, undefined> {
-    const { from, follow } = range;
+    const { from, follow, copy } = range;
     if (!follow || from === "last" || from === "end") await this.updateWithin(limits);
     if (left.aborted) return;
     const last = this.lastAddConfirmed;
@@ -125,7 +125,7 @@ export class ReadHandle {
     try {
       for (;;) {
         const entry = await this.call<Entry | undefined>(limits, (done) => stream.next(done));
-        if (entry !== undefined) yield entryOf(entry);
+        if (entry !== undefined) yield entryOf(entry, copy);
         else if (this.context.isClosed()) throw new LedgerFault("client-closed", "the client was closed");
         else return;
       }

@@ -55,8 +55,10 @@ import type {
 
 const encoder = new TextEncoder();
 const appendRules: OptionRules = { names: ["txid"], decisive: ["txid"] };
-const tailRules: OptionRules = { names: ["from", "after", "follow", "recover"] };
-const readRules: OptionRules = { ...tailRules, decisive: [...tailRules.names, "to", "txid", "dlsn"] };
+/** The options that determine which records a tail yields. */
+const selectingNames = ["from", "after", "follow", "recover"];
+const tailRules: OptionRules = { names: [...selectingNames, "copy"] };
+const readRules: OptionRules = { ...tailRules, decisive: [...selectingNames, "to", "txid", "dlsn"] };
 
 /**
  * The default timeout of `follow: false`. If a writer that still holds the stream's lock has not confirmed its
@@ -70,6 +72,7 @@ interface Tail extends CallLimits {
   readonly start: ReadFrom;
   readonly follow: boolean;
   readonly recover: boolean;
+  readonly copy: boolean;
 }
 
 /**
@@ -322,6 +325,7 @@ export class StreamClient {
       start: checkedStart(options),
       follow,
       recover: argument(() => checkedSwitch(options.recover ?? true, "recover")),
+      copy: argument(() => checkedSwitch(options.copy ?? true, "copy")),
       signal,
       timeoutMs: follow ? undefined : timeoutMs,
       waitingFor: () => this.awaitedServers(stream),
@@ -350,7 +354,7 @@ export class StreamClient {
     quietCodes: readonly string[],
   ): AsyncGenerator<StreamRecord, void, undefined> {
     if (tail instanceof Error) throw tail;
-    const { stream, start, follow, recover, signal } = tail;
+    const { stream, start, follow, recover, copy, signal } = tail;
     let reader: StreamReader | undefined;
     let endWait: Done<undefined> | undefined;
     const close = (): void => {
@@ -383,8 +387,8 @@ export class StreamClient {
           const { dlsn, txid, payload } = record;
           // Drop the rest of the batch. The next read throws the reason.
           if (signal?.aborted === true || this.isClosed) break;
-          // The records of an entry share its buffer, and the caller may transfer or modify what it receives.
-          yield { dlsn, position: positionOf(record), txid, data: new Uint8Array(payload) };
+          // The records of an entry share its buffer.
+          yield { dlsn, position: positionOf(record), txid, data: copy ? new Uint8Array(payload) : payload };
         }
       }
     } catch (error) {

@@ -49,6 +49,11 @@ export interface ReadStreamOptions extends CallOptions {
    */
   readonly recover?: boolean;
   /**
+   * With false, `data` is a view into a buffer that other records share, which is faster. Do not modify or transfer it,
+   * and copy what you keep. Default: true.
+   */
+  readonly copy?: boolean;
+  /**
    * With `follow: false`, how long to wait for the next records. Default: the client's timeout, or 30,000.
    */
   readonly timeoutMs?: number;
