@@ -14,7 +14,7 @@ import { summaryMarkdown, summaryText } from "./summary/tables.ts";
 
 const ids = [...new Set(rows.map(({ id }) => id))];
 const usage = `Compares the log, the metadata servers, ledgers, streams and brokers with their peers, by writing and reading records of
-1 KiB. It takes up to twelve minutes. A peer that is not installed is skipped.
+1 KiB. It takes up to fifteen minutes. A peer that is not installed is skipped.
 
   --only ROW,ROW     any of ${ids.join(", ")}
   --from FILE        read the result that --json printed earlier, instead of measuring

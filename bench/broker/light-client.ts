@@ -2,6 +2,8 @@ import { once } from "node:events";
 import * as net from "node:net";
 import { ByteWriter } from "#core/base/bytes";
 import { requests } from "#core/broker/protocol/codes";
+import { remotingProtocol } from "#core/broker/protocol/remoting";
+import { WireReader } from "#core/wire/wire-reader";
 import { splitAddress } from "#prod/base/address";
 
 /** Request ids have ten digits, so that they can be written into a prepared frame. */
@@ -69,7 +71,7 @@ export class LightClient {
   >();
   private unsent: Prepared[] = [];
   private nextId = firstId;
-  private received: Buffer = Buffer.alloc(0);
+  private readonly reader = new WireReader(remotingProtocol, false);
 
   private constructor(socket: net.Socket) {
     this.socket = socket;
@@ -110,20 +112,19 @@ export class LightClient {
   }
 
   private receive(chunk: Buffer): void {
-    const bytes = this.received.length === 0 ? chunk : Buffer.concat([this.received, chunk]);
-    let at = 0;
-    while (bytes.length - at >= 8 && bytes.length - at - 4 >= bytes.readUInt32BE(at)) {
-      const [bodyStart, end] = [at + 8 + bytes.readUIntBE(at + 5, 3), at + 4 + bytes.readUInt32BE(at)];
-      const header = bytes.toString("latin1", at + 8, bodyStart);
+    this.reader.feed(chunk);
+    for (let frame = this.reader.next(); frame !== undefined; frame = this.reader.next()) {
+      const bytes = Buffer.from(frame.buffer, frame.byteOffset, frame.length);
+      const bodyStart = 4 + bytes.readUIntBE(1, 3);
+      const header = bytes.toString("latin1", 4, bodyStart);
       const idAt = header.indexOf('"opaque":') + '"opaque":'.length;
       const id = Number(header.slice(idAt, idAt + idDigits));
       const call = this.pending.get(id);
       this.pending.delete(id);
-      if (header.startsWith('{"code":0,')) call?.resolve({ header, body: bytes.subarray(bodyStart, end) });
+      if (header.startsWith('{"code":0,')) call?.resolve({ header, body: bytes.subarray(bodyStart) });
       else call?.reject(new Error(`the broker refused a request: ${header}`));
-      at = end;
     }
-    this.received = bytes.subarray(at);
+    if (this.reader.fault !== undefined) this.close();
   }
 
   close(): void {

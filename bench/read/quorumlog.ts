@@ -1,5 +1,6 @@
+import { getU32 } from "#core/base/bytes";
 import { requests } from "#core/broker/protocol/codes";
-import { decodeMessages } from "#core/broker/protocol/message";
+import { messageBodyOf } from "#core/broker/protocol/message";
 import { LogClient } from "#prod/client/log-client";
 import { StreamClient } from "#prod/stream/stream-client";
 import { LightClient, prepare, prepareSend, queueCount } from "../broker/light-client.ts";
@@ -16,7 +17,7 @@ const name = "backlog";
 /** The limit of a pull, besides the default of 256 KiB. Each queue has one pull in flight. */
 const pullMessages = 256;
 
-export async function openLog(processes: Processes): Promise<Store> {
+export async function openLog(processes: Processes, copy: boolean): Promise<Store> {
   const group = await startLogGroup(processes, { flags: ["--log-level", "error"] });
   const leader = await group.leader();
   const client = new LogClient({ peers: group.peers, name: "bench" });
@@ -27,12 +28,12 @@ export async function openLog(processes: Processes): Promise<Store> {
     partitions: 1,
     append: (record) => client.append(record),
     readAll: async (receive) => {
-      for await (const { data } of client.tail({ follow: false })) receive(data, 0);
+      for await (const { data } of client.tail({ follow: false, copy })) receive(data, 0);
     },
   };
 }
 
-export async function openStream(processes: Processes): Promise<Store> {
+export async function openStream(processes: Processes, copy: boolean): Promise<Store> {
   const local = await startDlogLocal(processes);
   const client = new StreamClient({ namespace: local.namespace });
   processes.onStop(() => client.close());
@@ -43,7 +44,7 @@ export async function openStream(processes: Processes): Promise<Store> {
     partitions: 1,
     append: (record) => client.append(name, record),
     readAll: async (receive) => {
-      for await (const { data } of client.tail(name, { follow: false })) receive(data, 0);
+      for await (const { data } of client.tail(name, { follow: false, copy })) receive(data, 0);
     },
   };
 }
@@ -84,7 +85,9 @@ async function readQueue(
     const { header, body } = await client.call(
       prepare(requests.pullMessage, { ...fields, queueOffset: `${offset}` }),
     );
-    for (const message of decodeMessages(body)) receive(message.body);
+    // Like the other consumers, it decodes only what it needs to find each record.
+    for (let at = 0; at < body.length; at += getU32(body, at))
+      receive(messageBodyOf(new Uint8Array(body.buffer, body.byteOffset + at, getU32(body, at))));
     const { nextBeginOffset, maxOffset } = JSON.parse(header).extFields;
     [offset, end] = [Number(nextBeginOffset), Number(maxOffset)];
   }

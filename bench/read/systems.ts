@@ -10,18 +10,35 @@ import { recordBytes } from "./records.ts";
 const backlogMiB = 256;
 export const backlogUsage: string = `  --backlog MIB      size of the backlog that consumers read (${backlogMiB})`;
 
+/** A consumer that catches up with a log, a stream or a topic. */
+export interface Reader {
+  readonly kind: "log" | "stream" | "topic";
+  /** The option `copy` of a tail. By default it is not set. */
+  readonly copy?: false;
+}
+
+export const readers: readonly Reader[] = [
+  { kind: "log" },
+  { kind: "log", copy: false },
+  { kind: "stream" },
+  { kind: "stream", copy: false },
+  { kind: "topic" },
+];
+
 const stores = { log: openLog, stream: openStream, topic: openTopic };
-export type StoreKind = "log" | "stream" | "topic";
 
 function recordsOf(options: Options): number {
   return (options.integer("backlog", backlogMiB, 2 ** 20) * 2 ** 20) / recordBytes;
 }
 
-export const readerName = (kind: StoreKind): string => `quorumlog ${kind}`;
+export const readerName = ({ kind, copy }: Reader): string =>
+  `quorumlog ${kind}${copy === false ? ", no copy" : ""}`;
 
-/** A consumer that catches up with a log, a stream or a topic. */
-export function quorumlogReader(kind: StoreKind, options: Options): System {
-  return { ...quorumlog, name: readerName(kind), start: backlogOf(recordsOf(options), stores[kind]) };
+export function quorumlogReader(reader: Reader, options: Options): System {
+  const start = backlogOf(recordsOf(options), (processes) =>
+    stores[reader.kind](processes, reader.copy ?? true),
+  );
+  return { ...quorumlog, name: readerName(reader), start };
 }
 
 export function jetStreamReader(options: Options): System {

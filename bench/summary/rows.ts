@@ -4,7 +4,7 @@ import type { Options } from "../compare/command.ts";
 import type { Load, System } from "../compare/system.ts";
 import { ledgerSystems } from "../ledger/systems.ts";
 import { ensemblesOf } from "../metadata/ensembles.ts";
-import { jetStreamReader, quorumlogReader, readerName } from "../read/systems.ts";
+import { jetStreamReader, quorumlogReader, readerName, readers } from "../read/systems.ts";
 import { quorumlogStreams, quorumlogTail, tailLoad } from "../stream/systems.ts";
 
 /** Rows with the same work share one comparison, in which each system runs once. */
@@ -93,12 +93,12 @@ export const rows: readonly Row[] = [
     peer: sideOf(plainLog),
     inFlight: [256],
   },
-  ...(["log", "stream", "topic"] as const).map(
-    (kind): Row => ({
-      id: `read-${kind}`,
-      title: `${kind} read`,
+  ...readers.map(
+    (reader): Row => ({
+      id: `read-${reader.kind}`,
+      title: `${reader.kind} read${reader.copy === false ? ", no copy" : ""}`,
       work: read,
-      ours: { name: readerName(kind), system: (options) => quorumlogReader(kind, options) },
+      ours: { name: readerName(reader), system: (options) => quorumlogReader(reader, options) },
       peer: { name: logSide("nats").name, system: jetStreamReader },
       inFlight: [1],
       result: "ratio",

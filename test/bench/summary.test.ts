@@ -24,12 +24,14 @@ describe("bench: summary", () => {
       cell("quorumlog brokers", "broker send", 256, 100),
       cell("quorumlog, plain log", "broker send", 256, 400),
       cell("quorumlog log", "read", 1, 600),
+      cell("quorumlog log, no copy", "read", 1, 1_200),
       cell("quorumlog topic", "read", 1, 150),
       cell("JetStream as shipped", "read", 1, 300),
     );
     expect(table).to.deep.equal([
       "| broker send | 256 | quorumlog 1.2, plain log | 100 | 400 | 0.25× | 2 / 2 | 6,000 / 1,500 |",
       "| log read |  | JetStream 1.2 as shipped | 600 | 300 | 2.00× |  | 1,000 / 2,000 |",
+      "| log read, no copy |  | JetStream 1.2 as shipped | 1,200 | 300 | 4.00× |  | 500 / 2,000 |",
       "| topic read |  | JetStream 1.2 as shipped | 150 | 300 | 0.50× |  | 4,000 / 2,000 |",
     ]);
   });
@@ -61,7 +63,13 @@ describe("bench: summary", () => {
       return all;
     };
     const brokers = ["quorumlog brokers", "quorumlog, plain log"];
-    const readers = ["quorumlog log", "quorumlog stream", "quorumlog topic"];
+    const readers = [
+      "quorumlog log",
+      "quorumlog log, no copy",
+      "quorumlog stream",
+      "quorumlog stream, no copy",
+      "quorumlog topic",
+    ];
     expect(await comparisons()).to.deep.equal([
       ["quorumlog", "JetStream, synced"],
       brokers,
