@@ -1,3 +1,4 @@
+import { crc32 } from "node:zlib";
 import { expect } from "chai";
 import { simulate } from "quorumlog/simulate";
 import { isFull } from "./support/scale.js";
@@ -39,6 +40,21 @@ describe("the real commands and clients", () => {
       });
     });
   }
+
+  it("compute checksums in WebAssembly", async () => {
+    const { entry, args } = (await scenario("log")).hosts.n0;
+    const { runs } = await simulate({
+      hosts: { n0: { entry, args: [...args, "--peers=n0-n0:40911"] } },
+      seed: 1,
+      shrink: false,
+      async client() {
+        const { loadSimdCrc } = await import("../../dist/prod/ports/simd-crc.js");
+        const bytes = new Uint8Array(5_000).fill(7);
+        return ~loadSimdCrc().crc32(-1, bytes, 0, bytes.length) >>> 0;
+      },
+    });
+    expect(runs[0].value).to.equal(crc32(new Uint8Array(5_000).fill(7)));
+  });
 
   it("restore a backup after power losses", async () => {
     const { runs } = await simulateWithFault("power-loss", { ...(await scenario("backup")), seconds: 2 });
