@@ -1141,6 +1141,7 @@ interface LedgerRange extends CallOptions {
   readonly after?: number | null | undefined;
   readonly to?: number;
   readonly follow?: boolean;
+  readonly copy?: boolean;
   readonly timeoutMs?: number;
 }
 
@@ -1819,6 +1820,7 @@ interface ReadStreamOptions extends CallOptions {
   readonly after?: StreamPosition | null | undefined;
   readonly follow?: boolean;
   readonly recover?: boolean;
+  readonly copy?: boolean;
   readonly timeoutMs?: number;
 }
 
@@ -2496,7 +2498,7 @@ interface TailEnd {
   readonly next: number;
 }
 
-interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "from"> {
+interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "copy" | "from"> {
   readonly from?: number | "start" | "end" | undefined;
 }
 
@@ -2518,6 +2520,7 @@ interface TailOptions {
   } | null | undefined;
   readonly follow?: boolean;
   readonly outcomes?: boolean;
+  readonly copy?: boolean;
   readonly timeoutMs?: number;
   readonly signal?: Signal;
 }
