@@ -787,6 +787,10 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence:
       "A request is served only by the server that it is meant for, whichever has that server's address.",
   },
+  "negotiated-batches": {
+    subject: "service",
+    sentence: "A client sends a batch of adds only on a connection whose bookie has allowed it.",
+  },
   "no-needless-copy": {
     subject: "service",
     sentence: "Repair replaces only lost bookies, and copies only the entries that a bookie lacks.",

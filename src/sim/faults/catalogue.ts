@@ -96,6 +96,7 @@ const occasionalFaults = {
   metadataBreak: "a request to the single metadata tree breaks its connection",
   crashDuringRestore: "a step of a metadata server's restore from a snapshot ends in a crash",
   readOnlyBookie: "a bookie starts as read-only",
+  bookieWithoutBatches: "a bookie starts as one that accepts no batches of adds",
   startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode",
   protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode",
   backgroundBug: "a bookie starts, and its garbage collector throws a bug",

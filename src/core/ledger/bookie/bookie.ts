@@ -8,6 +8,7 @@ import { encodeAvailability } from "../protocol/availability.ts";
 import { entryBytesMax } from "../protocol/entry.ts";
 import {
   type AddRequest,
+  addBatches,
   type BookieInfoRequest,
   type BookieRequest,
   bookieIdentity,
@@ -76,6 +77,10 @@ export class Bookie {
     this.store = options.store;
     this.polls = new LongPolls(options.clock);
     this.admission = new AddAdmission(options.clock, options.store, options.limits);
+  }
+
+  get clock(): Clock {
+    return this.options.clock;
   }
 
   get identity(): StatedIdentity {
@@ -353,6 +358,7 @@ export class Bookie {
 
   private info({ txnId, requested = 0 }: BookieInfoRequest): BookieResponse {
     const { total, free } = this.options.capacity();
+    const { batchAddsMax } = this.options.limits;
     return {
       type: "bookie-info",
       txnId,
@@ -361,6 +367,7 @@ export class Bookie {
       freeDiskSpace: (requested & freeDiskSpace) === 0 ? undefined : free,
       ...((requested & statusReport) !== 0 && { report: this.options.report?.() }),
       ...((requested & bookieIdentity) !== 0 && { identity: this.identity }),
+      ...((requested & addBatches) !== 0 && batchAddsMax > 0 && { batchAddsMax }),
     };
   }
 }

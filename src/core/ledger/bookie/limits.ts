@@ -13,6 +13,8 @@ export interface BookieLimits {
   readonly memoryWaitMax: Micros;
   /** Requests in flight per connection. At the limit it is paused if some are adds, and else gets ETOOMANYREQUESTS. */
   readonly connectionRequestsMax: number;
+  /** Adds in one frame. They count as that many requests. With 0, the bookie accepts no batches. */
+  readonly batchAddsMax: number;
   /** Concurrent entry loads per connection; further reads wait. This bounds the memory used by responses. */
   readonly connectionReadsMax: number;
   /** Waiting long polls, across all connections. */
@@ -29,6 +31,7 @@ export const defaultBookieLimits: BookieLimits = {
   unsyncedBytesMax: 64 * mebibyte,
   memoryWaitMax: 4 * second,
   connectionRequestsMax: 10_000,
+  batchAddsMax: 256,
   connectionReadsMax: 16,
   longPollsMax: 100_000,
   longPollMsMax: 60_000,

@@ -1,23 +1,26 @@
 import { FairQueue } from "../../base/fair-queue.ts";
 import { NumberMap } from "../../base/number-map.ts";
-import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
+import { kibibyte, type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { DelayWindow, requestOverheadBytes, type Ticket } from "../../io/delay-window.ts";
 import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
+import { fitsBatch, type OutgoingAdd } from "../protocol/add-batch.ts";
 import {
   bookieProtocol,
   decodeResponse,
+  encodeAddBatch,
   encodeOutgoingRequest,
   encodePieces,
   type OutgoingRequest,
   operationOf,
 } from "../protocol/frames.ts";
-import { bookieIdentity } from "../protocol/request.ts";
+import { addBatches, bookieIdentity } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { Candidate } from "./bookie-identities.ts";
 
 /**
- * @param response undefined if none arrived. The bookie may have executed the request, or may still do so.
+ * @param response undefined if none arrived. The bookie may have executed the request, or may still do so. The adds of
+ * a batch may share one, which has the ids of the first.
  */
 export type ResponseHandler = (response: BookieResponse | undefined) => void;
 
@@ -39,6 +42,10 @@ interface PendingRequest {
 const sweepInterval: Micros = 100 * millisecond;
 /** A bookie cannot respond while an entry is still arriving, so a larger one gets the timeout for each such part. */
 const bytesPerTimeout = mebibyte;
+/** With fewer requests in flight, an add is sent at once instead of waiting for others to share its frame. */
+const batchingRequestsMin = 8;
+/** A bookie stores nothing of a batch until all of it has arrived, so none exceeds the smallest window. */
+const batchBytesMax = 32 * kibibyte;
 
 export interface LinkPorts {
   readonly clock: Clock;
@@ -62,6 +69,9 @@ export interface LinkOptions {
  *
  * The adds of all writers share a window, and their ledgers take turns. Other requests bypass that queue. A timeout
  * measures silence: it starts again whenever the bookie answers a request that was sent earlier.
+ *
+ * If the bookie accepts batches, the adds of one turn share frames. A batch is built only when it is written to the
+ * connection that has agreed to it. Everything that waits or is sent again is a single add.
  */
 export class BookieLink {
   /** When a read, other than a long poll, last returned an entry. */
@@ -75,8 +85,14 @@ export class BookieLink {
   private isConnecting = false;
   /** The connection's send buffer is full. */
   private isFull = false;
-  /** Requests that bypass the window, and wait only for the connection. */
+  /** What the bookie has stated on the current connection. It is at least 1, which means no batches. */
+  private batchAddsMax = 1;
+  /** Requests that have passed or bypass the window, in order. They wait for the connection, or for `isSendDue`. */
   private unsent: PendingRequest[] = [];
+  /** `unsent` is sent in the next turn. */
+  private isSendDue = false;
+  /** The size of the adds that have joined `unsent` since it was last sent. */
+  private collectedBytes = 0;
   /** Writers' adds that wait for the connection or the window, by ledger id. */
   private readonly adds = new FairQueue<bigint, PendingRequest>();
   private readonly window = new DelayWindow();
@@ -104,20 +120,26 @@ export class BookieLink {
     return this.generation;
   }
 
+  private get canSend(): boolean {
+    return this.isOpen && !this.isFull;
+  }
+
   /** @param onResponse is called once, asynchronously. */
   sendRequest(request: OutgoingRequest, timeout: Micros, onResponse: ResponseHandler): void {
     const since = this.ports.clock.monotonic();
     const bytes = request.type === "add" ? request.body.length + requestOverheadBytes : 0;
     const pending = { txnId: 0, request, bytes, timeout, since, ticket: undefined, onResponse };
     if (this.sweeper === undefined || this.isIdle) this.sweepAfter(sweepInterval, false);
-    const canSend = this.isOpen && !this.isFull;
     if (request.type === "add" && request.flag === undefined) {
       if (this.adds.size === 0) {
-        if (canSend && this.window.hasRoom) return this.sendAdd(pending);
+        if (this.canSend && this.window.hasRoom) return this.sendAdd(pending);
         this.addsDeadline = since + timeout;
       }
       this.adds.push(request.ledgerId, pending);
-    } else if (!canSend || !this.send(pending)) this.unsent.push(pending);
+    } else {
+      this.unsent.push(pending);
+      this.sendUnsent();
+    }
     if (!this.isOpen && !this.isConnecting) this.connect();
   }
 
@@ -144,6 +166,7 @@ export class BookieLink {
   close(): void {
     // A bookie that is behind its ensemble still lacks acknowledged entries.
     this.releaseAdds(true);
+    this.sendUnsent();
     this.sweeper?.cancel();
     this.sweeper = undefined;
     this.failAll();
@@ -171,7 +194,8 @@ export class BookieLink {
           if (generation !== this.generation) return;
           this.heardAt = this.ports.clock.monotonic();
           const txnId = BigInt(this.nextTxnId++);
-          this.wire?.send(encodeOutgoingRequest({ type: "bookie-info", requested: bookieIdentity }, txnId));
+          const requested = bookieIdentity | addBatches;
+          this.wire?.send(encodeOutgoingRequest({ type: "bookie-info", requested }, txnId));
         },
         frame: (frame) => {
           if (generation !== this.generation) return;
@@ -199,6 +223,8 @@ export class BookieLink {
     const accept = (): void => {
       if (!isConnected()) return;
       if (response.status === "EUA") return this.denyAll();
+      const stated = response.type === "bookie-info" ? response.batchAddsMax : undefined;
+      this.batchAddsMax = Math.max(1, Math.min(stated ?? 1, batchBytesMax / requestOverheadBytes));
       this.isOpen = true;
       this.isConnecting = false;
       this.flush();
@@ -214,18 +240,13 @@ export class BookieLink {
   }
 
   private flush(): void {
-    let sent = 0;
     this.isFull = false;
-    for (const pending of this.unsent) {
-      if (!this.send(pending)) break;
-      sent += 1;
-    }
-    if (sent > 0) this.unsent.splice(0, sent);
+    this.sendUnsent();
     this.releaseAdds();
   }
 
   private releaseAdds(ignoresWindow = false): void {
-    while (this.isOpen && !this.isFull && (ignoresWindow || this.window.hasRoom)) {
+    while (this.canSend && (ignoresWindow || this.window.hasRoom)) {
       const pending = this.adds.shift();
       if (pending === undefined) return;
       this.sendAdd(pending);
@@ -235,7 +256,21 @@ export class BookieLink {
   private sendAdd(pending: PendingRequest): void {
     pending.since = this.ports.clock.monotonic();
     pending.ticket = this.window.sent(pending.bytes, pending.since);
-    if (!this.send(pending)) this.unsent.push(pending);
+    this.unsent.push(pending);
+    this.collectedBytes += pending.bytes;
+    const isBusy = this.waiting.size >= batchingRequestsMin || this.isSendDue;
+    if (this.batchAddsMax === 1 || !isBusy || this.collectedBytes + pending.bytes > batchBytesMax)
+      this.sendUnsent();
+    else this.sendSoon();
+  }
+
+  private sendSoon(): void {
+    if (this.isSendDue) return;
+    this.isSendDue = true;
+    this.ports.clock.soon(() => {
+      this.isSendDue = false;
+      this.sendUnsent();
+    });
   }
 
   private takeUnsent(): PendingRequest[] {
@@ -249,20 +284,50 @@ export class BookieLink {
     if (ticket !== undefined) this.window.abandoned(ticket);
   }
 
-  /** @returns false if the send buffer is full. */
-  private send(pending: PendingRequest): boolean {
-    const txnId = this.nextTxnId;
-    const { first, rest } = encodePieces(pending.request, BigInt(txnId));
-    this.isFull = this.wire?.send(first, rest) !== true;
-    if (this.isFull) return false;
-    this.nextTxnId += 1;
-    pending.txnId = txnId;
-    this.waiting.set(txnId, pending);
-    return true;
+  /** Sends until the send buffer is full. */
+  private sendUnsent(): void {
+    const { unsent } = this;
+    let sent = 0;
+    this.collectedBytes = 0;
+    while (this.canSend && sent < unsent.length) {
+      const batch = this.batchAt(sent);
+      const txnId = BigInt(this.nextTxnId);
+      const { first, rest } = batch
+        ? encodeAddBatch(batch, txnId)
+        : encodePieces((unsent[sent] as PendingRequest).request, txnId);
+      this.isFull = this.wire?.send(first, rest) !== true;
+      if (this.isFull) break;
+      for (const end = sent + (batch?.length ?? 1); sent < end; sent++) {
+        const pending = unsent[sent] as PendingRequest;
+        pending.txnId = this.nextTxnId++;
+        this.waiting.set(pending.txnId, pending);
+      }
+    }
+    if (sent > 0) this.unsent = unsent.slice(sent);
+  }
+
+  /** @returns the adds from this position of `unsent` on that can share a frame; undefined if no two can. */
+  private batchAt(start: number): readonly OutgoingAdd[] | undefined {
+    const adds: OutgoingAdd[] = [];
+    let batchBytes = 0;
+    for (let at = start; at < this.unsent.length && adds.length < this.batchAddsMax; at++) {
+      const { request, bytes } = this.unsent[at] as PendingRequest;
+      batchBytes += bytes;
+      if (request.type !== "add" || batchBytes > batchBytesMax || !fitsBatch(adds[0] ?? request, request))
+        break;
+      adds.push(request);
+    }
+    return adds.length > 1 ? adds : undefined;
   }
 
   private receive(response: BookieResponse): void {
-    const txnId = Number(response.txnId);
+    const first = Number(response.txnId);
+    const count = response.type === "add" ? (response.count ?? 1) : 1;
+    if (count < 1 || count > this.batchAddsMax) return this.failAll();
+    for (let n = 0; n < count; n++) this.complete(first + n, response);
+  }
+
+  private complete(txnId: number, response: BookieResponse): void {
     const pending = this.waiting.get(txnId);
     if (pending === undefined) return;
     this.waiting.delete(txnId);

@@ -2,6 +2,7 @@ import { concatBytes } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import { kibibyte } from "../../base/units.ts";
 import type { WireProtocol } from "../../io/wire.ts";
+import { type AddBatch, addBatchFields, encodeBatchBody, type OutgoingAdd } from "./add-batch.ts";
 import {
   addResponse,
   bytesOfAddPrefix,
@@ -64,7 +65,7 @@ export const bookieProtocol: WireProtocol = {
   },
 };
 
-function unlessMalformed<T>(decode: (frame: Uint8Array) => T, frame: Uint8Array): T | undefined {
+export function unlessMalformed<T>(decode: (frame: Uint8Array) => T, frame: Uint8Array): T | undefined {
   try {
     return decode(frame);
   } catch (error) {
@@ -111,6 +112,12 @@ for (const name of Object.keys(shapes) as Operation[]) operationNames.set(shapes
  * them.
  */
 const unservedOperations: ReadonlySet<number> = new Set([3, 4, 12]);
+
+/**
+ * Our own operation. A bookie that lacks it cannot decode the frame, whereas it would skip a new field of an add, and
+ * acknowledge all entries as one.
+ */
+const addBatch = { operation: 2_000, field: 2_000 } as const;
 
 interface Header {
   readonly version: number;
@@ -204,11 +211,21 @@ export function encodePieces(outgoing: OutgoingRequest, txnId: bigint): FramePie
   return { first: to.finish(), rest: noPieces };
 }
 
-function sizeOfPart({ field }: Shape, bytes: number): number {
+/** @param txnId that of the first add. The others have the following ones. */
+export function encodeAddBatch(adds: readonly OutgoingAdd[], txnId: bigint): FramePieces {
+  const rest = encodeBatchBody(adds);
+  let bytes = 0;
+  for (const piece of rest) bytes += piece.length;
+  const head = { version: protocolVersion, operation: addBatch.operation, txnId, priority: undefined };
+  const to = frameWriter(head, sizeOfPart(addBatch, bytes) - bytes);
+  return { first: startPart(to, addBatch, bytes).finish(), rest };
+}
+
+function sizeOfPart({ field }: Pick<Shape, "field">, bytes: number): number {
   return bytesOfTag(field * 8) + bytesOfDelimited(bytes);
 }
 
-function startPart(to: ProtoWriter, { field }: Shape, bytes: number): ProtoWriter {
+function startPart(to: ProtoWriter, { field }: Pick<Shape, "field">, bytes: number): ProtoWriter {
   return to.uint32(field * 8 + lengthDelimited).uint32(bytes);
 }
 
@@ -234,7 +251,7 @@ interface Envelope {
   readonly part: ProtoReader | undefined;
 }
 
-function decodeEnvelope(frame: Uint8Array): Envelope {
+function decodeEnvelope(frame: Uint8Array, mayBeBatch = false): Envelope {
   const from = new ProtoReader(frame);
   let head: Header | undefined;
   let status: Status | undefined;
@@ -247,6 +264,8 @@ function decodeEnvelope(frame: Uint8Array): Envelope {
   if (head === undefined) throw new LogError("malformed-frame", "the frame has no header");
   if (head.version < 1 || head.version > protocolVersion)
     throw new LogError("malformed-frame", `protocol version ${head.version} is not supported`);
+  if (mayBeBatch && head.operation === addBatch.operation)
+    return { head, status, operation: undefined, part: partOf(frame, addBatch.field) };
   const operation = operationNames.get(head.operation);
   if (operation === undefined && !unservedOperations.has(head.operation))
     throw new LogError("malformed-frame", `unknown operation ${head.operation}`);
@@ -277,7 +296,25 @@ const defaults = { ledgerId: 0n, entryId: 0, lac: 0, masterKey: noBytes, body: n
  * @throws LogError malformed-frame; the caller closes the connection.
  */
 export function decodeRequest(frame: Uint8Array): BookieRequest {
-  const { head, operation, part } = decodeEnvelope(frame);
+  return requestOf(decodeEnvelope(frame));
+}
+
+/** Like `decodeRequest`, for a bookie that accepts batches. */
+export function decodeRequestOrBatch(frame: Uint8Array): BookieRequest | AddBatch {
+  const envelope = decodeEnvelope(frame, true);
+  const { head, part } = envelope;
+  if (head.operation !== addBatch.operation) return requestOf(envelope);
+  if (part === undefined) throw missingField("addBatch");
+  const { txnId, priority, version } = head;
+  return addBatchFields.getFields(part, {
+    type: "add-batch",
+    txnId,
+    priority,
+    version,
+  } as object) as AddBatch;
+}
+
+function requestOf({ head, operation, part }: Envelope): BookieRequest {
   if (operation === "add" && part !== undefined) return getAddRequest(part, head);
   const { txnId, priority, version } = head;
   const common = { txnId, priority, version };

@@ -103,6 +103,8 @@ export const freeDiskSpace = 2;
 export const statusReport = 0x10_0000;
 /** Our own bit, with which a client starts each connection. Apache's bookies ignore it. */
 export const bookieIdentity = 0x20_0000;
+/** Our own bit, which asks whether the connection may carry an `AddBatch`. Apache's bookies and 0.4 ignore it. */
+export const addBatches = 0x40_0000;
 
 export function asksIdentity(request: BookieRequest): boolean {
   return request.type === "bookie-info" && ((request.requested ?? 0) & bookieIdentity) !== 0;

@@ -43,6 +43,8 @@ export interface AddResponse extends Response {
    * our extension: Apache's bookies never send it, and Apache's clients skip it.
    */
   readonly tailed?: boolean | undefined;
+  /** Only for the adds of a batch: the response applies to this many consecutive transaction ids, from `txnId` on. */
+  readonly count?: number | undefined;
 }
 
 export interface AuthResponse extends Response, AuthMessage {
@@ -72,6 +74,8 @@ export interface BookieInfoResponse extends Response {
   readonly report?: string | undefined;
   /** Our own field, sent only if `bookieIdentity` was requested. */
   readonly identity?: StatedIdentity | undefined;
+  /** Our own field, sent only if `addBatches` was requested: how many adds a batch on this connection may have. */
+  readonly batchAddsMax?: number | undefined;
 }
 
 export interface StatedIdentity {
@@ -143,6 +147,7 @@ export const bookieInfoResponse: MessageType<Part<BookieInfoResponse>> = message
     1_001,
     message<StatedIdentity>({ bookieId: required(1, text), instanceId: required(2, text) }),
   ),
+  batchAddsMax: optional(1_002, integer),
 });
 
 export const listEntriesResponse: MessageType<Part<ListEntriesResponse>> = message<Part<ListEntriesResponse>>(

@@ -131,6 +131,7 @@ export interface BookieRoleOptions {
 
 interface MachineOptions extends Required<BookieRoleOptions> {
   readonly readOnlyStarts: ServiceFault;
+  readonly startsWithoutBatches: ServiceFault;
 }
 
 /**
@@ -176,7 +177,9 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     ports: MachinePorts,
     options: MachineOptions,
   ) {
-    const { readOnlyStarts, limits, clientFaults, observers } = options;
+    const { readOnlyStarts, startsWithoutBatches, clientFaults, observers } = options;
+    // Like a restart with another release, or with Apache's bookie, at the same address.
+    const limits = startsWithoutBatches.strikes() ? { ...options.limits, batchAddsMax: 0 } : options.limits;
     this.isReadOnly = readOnlyStarts.strikes();
     this.cluster = cluster;
     this.host = address.replace(/:\d+$/, "");
@@ -492,6 +495,7 @@ export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {})
     ...options,
     clientFaults,
     readOnlyStarts: new ServiceFault(cluster.world, "readOnlyBookie"),
+    startsWithoutBatches: new ServiceFault(cluster.world, "bookieWithoutBatches"),
   };
   return {
     createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all),

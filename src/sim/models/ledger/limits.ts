@@ -19,6 +19,7 @@ export function drawBookieLimits(world: ServiceWorld): BookieLimits {
     unsyncedBytesMax: pick(world, "unsynced", [8, 64, 1_024]) * kibibyte,
     memoryWaitMax: pick(world, "memoryWait", [0, 0, 100]) * millisecond,
     connectionRequestsMax: pick(world, "requests", [24, 100, 10_000]),
+    batchAddsMax: pick(world, "batch", [3, 16, 256]),
     connectionReadsMax: pick(world, "reads", [1, 4, 16]),
     longPollsMax: pick(world, "polls", [4, 1_000, 1_000]),
     longPollMsMax: 3_500,

@@ -5,13 +5,17 @@ import type { Applicant } from "../../../io/fair-admission.ts";
 import type { CloseReason } from "../../../io/network.ts";
 import type { AcceptedEvents, WireConnection } from "../../../io/wire.ts";
 import { reportUnlessFatal } from "../../../wire/containment.ts";
-import { decodeRequest, encodeResponse } from "../../protocol/frames.ts";
+import { splitBatch } from "../../protocol/add-batch.ts";
+import { decodeRequestOrBatch, encodeResponse, unlessMalformed } from "../../protocol/frames.ts";
 import { decodeV2Request, type V2Request } from "../../protocol/frames-v2.ts";
-import { asksIdentity, highPriority } from "../../protocol/request.ts";
+import { type AddRequest, asksIdentity, type BookieRequest, highPriority } from "../../protocol/request.ts";
+import type { BookieResponse } from "../../protocol/response.ts";
 import type { Status } from "../../protocol/status.ts";
 import { type Bookie, refusal } from "../bookie.ts";
 import type { BookieLimits } from "../limits.ts";
+import { BatchAcknowledgements } from "./batch-acknowledgements.ts";
 import { readBatch } from "./batch-read.ts";
+import type { Refusal } from "./collected-ledgers.ts";
 import { permissionOf } from "./permissions.ts";
 import { BookieReadQueue, type ScheduleRead } from "./read-queue.ts";
 
@@ -22,6 +26,10 @@ import { BookieReadQueue, type ScheduleRead } from "./read-queue.ts";
 const overheadBytesMax: number = 16 * kibibyte;
 /** A throttled connection is read again below this share of its limits. */
 const resumeShare = 0.75;
+
+function single(request: BookieRequest): V2Request {
+  return { type: "single", request, encode: encodeResponse };
+}
 
 function refusalFrame(v2Request: V2Request, status: Status): Uint8Array {
   return v2Request.type === "batch"
@@ -60,31 +68,63 @@ export class BookieConnection implements AcceptedEvents {
   }
 
   frame(frame: Uint8Array): void {
-    let v2Request: V2Request;
+    let decoded: V2Request | AddRequest[];
     try {
-      v2Request = this.read(frame);
+      decoded = this.read(frame);
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
       // Close the connection, as BookKeeper does: a malformed frame has no transaction id to respond to.
       this.noteRefusal("frame", "EBADREQ", error.message);
       return this.end();
     }
-    const status = this.refusalOf(v2Request, frame.length);
-    if (status !== undefined) {
-      // A denial, too, counts only if it comes from the right bookie.
-      if (v2Request.type === "single" && asksIdentity(v2Request.request)) {
-        const { txnId } = v2Request.request;
-        this.send(v2Request.encode({ type: "bookie-info", txnId, status, identity: this.bookie.identity }));
-      } else this.send(refusalFrame(v2Request, status));
-      // A client that may not even read must not keep a connection.
-      if (this.connection.refusal("read") !== undefined) this.end();
-      return;
-    }
-    this.outstanding += 1;
-    new Call(this, v2Request).submit();
-    if (this.isThrottled || !this.hasTooManyAdds(1)) return;
+    const isAccepted = Array.isArray(decoded)
+      ? this.acceptBatch(decoded, frame.length)
+      : this.accept(decoded, frame.length);
+    // A client that may not even read must not keep a connection.
+    if (!isAccepted && this.connection.refusal("read") !== undefined) this.end();
+    if (!isAccepted || this.isThrottled || !this.hasTooManyAdds(1)) return;
     this.isThrottled = true;
     this.connection.pause();
+  }
+
+  private accept(v2Request: V2Request, frameBytes: number): boolean {
+    const request = v2Request.type === "batch" ? v2Request.batch.first : v2Request.request;
+    const refused = this.refusalOf(request, frameBytes - (request.type === "add" ? request.body.length : 0));
+    if (refused !== undefined) this.refuse(v2Request, refused);
+    else this.submit(new Call(this, v2Request));
+    return refused === undefined;
+  }
+
+  /** The connection accepts or refuses a frame as a whole. After that, each add is a request like any other. */
+  private acceptBatch(adds: readonly AddRequest[], frameBytes: number): boolean {
+    let overhead = frameBytes;
+    for (const { body } of adds) overhead -= body.length;
+    const refused = this.refusalOf(adds[0] as AddRequest, overhead);
+    const batch = new BatchAcknowledgements(this.bookie.clock, adds.length, (response, count) => {
+      this.addsInFlight -= count;
+      this.answer(encodeResponse({ ...response, count }), count);
+    });
+    for (let position = 0; position < adds.length; position++) {
+      const add = single(adds[position] as AddRequest);
+      if (refused !== undefined) this.refuse(add, refused);
+      else this.submit(new Call(this, add, batch, position));
+    }
+    return refused === undefined;
+  }
+
+  private submit(call: Call): void {
+    this.outstanding += 1;
+    call.submit();
+  }
+
+  private refuse(v2Request: V2Request, { status, why }: Refusal): void {
+    const request = v2Request.type === "batch" ? v2Request.batch.first : v2Request.request;
+    this.noteRefusal(request.type, status, why);
+    // A denial, too, counts only if it comes from the right bookie.
+    if (v2Request.type === "single" && asksIdentity(request)) {
+      const { txnId } = request;
+      this.send(v2Request.encode({ type: "bookie-info", txnId, status, identity: this.bookie.identity }));
+    } else this.send(refusalFrame(v2Request, status));
   }
 
   /** A refusal would make Apache's client replace this bookie, and fail its ledger if there is no spare. */
@@ -99,26 +139,18 @@ export class BookieConnection implements AcceptedEvents {
       this.connection.resume();
   }
 
-  private refusalOf(v2Request: V2Request, frameBytes: number): Status | undefined {
-    const request = v2Request.type === "batch" ? v2Request.batch.first : v2Request.request;
+  /** @param overhead the bytes of the frame that are not entries. */
+  private refusalOf(request: BookieRequest, overhead: number): Refusal | undefined {
     const denied = this.connection.refusal(permissionOf(request));
-    if (denied !== undefined) {
-      this.noteRefusal(request.type, "EUA", denied);
-      return "EUA";
-    }
-    if (this.outstanding >= this.limits.connectionRequestsMax) {
-      this.noteRefusal(request.type, "ETOOMANYREQUESTS", `${this.outstanding} requests are in flight`);
-      return "ETOOMANYREQUESTS";
-    }
+    if (denied !== undefined) return { status: "EUA", why: denied };
+    if (this.outstanding >= this.limits.connectionRequestsMax)
+      return { status: "ETOOMANYREQUESTS", why: `${this.outstanding} requests are in flight` };
     // A request keeps its whole frame in memory while it waits, and only entries count towards the limits in bytes.
-    const overhead = frameBytes - (request.type === "add" ? request.body.length : 0);
     if (request.type === "auth" || overhead <= overheadBytesMax) return undefined;
-    this.noteRefusal(
-      request.type,
-      "EBADREQ",
-      `${overhead} bytes besides the entry; the limit is ${overheadBytesMax}`,
-    );
-    return "EBADREQ";
+    return {
+      status: "EBADREQ",
+      why: `${overhead} bytes besides the entry; the limit is ${overheadBytesMax}`,
+    };
   }
 
   private noteRefusal(operation: string, status: Status, why: string): void {
@@ -127,23 +159,20 @@ export class BookieConnection implements AcceptedEvents {
 
   /**
    * A connection uses protocol version 3 until a frame fails to decode as such, and version 2 from then on.
+   * @returns a request, or the adds of a batch.
    */
-  private read(frame: Uint8Array): V2Request {
-    if (!this.isV2) {
-      try {
-        return { type: "single", request: decodeRequest(frame), encode: encodeResponse };
-      } catch (error) {
-        if (!(error instanceof LogError)) throw error;
-      }
-    }
+  private read(frame: Uint8Array): V2Request | AddRequest[] {
+    const request = this.isV2 ? undefined : unlessMalformed(decodeRequestOrBatch, frame);
+    if (request?.type === "add-batch") return splitBatch(request, this.limits.batchAddsMax);
+    if (request !== undefined) return single(request);
     const v2Request = decodeV2Request(frame);
     this.isV2 = true;
     return v2Request;
   }
 
-  /** Sends the response to an outstanding request. */
-  answer(frame: Uint8Array): void {
-    this.outstanding -= 1;
+  /** Sends the response to this many outstanding requests. */
+  answer(frame: Uint8Array, requests = 1): void {
+    this.outstanding -= requests;
     this.send(frame);
     if (this.isThrottled && !this.hasTooManyAdds(resumeShare)) {
       this.isThrottled = false;
@@ -212,8 +241,13 @@ class Call implements Applicant {
   private isServed = false;
   private readonly isAdd: boolean;
   private isAnswered = false;
+  /** Set for an add that arrived in a batch, with its position there. */
+  private readonly batch: BatchAcknowledgements | undefined;
+  private readonly position: number;
 
-  constructor(owner: BookieConnection, decoded: V2Request) {
+  constructor(owner: BookieConnection, decoded: V2Request, batch?: BatchAcknowledgements, position = 0) {
+    this.batch = batch;
+    this.position = position;
     this.owner = owner;
     this.decoded = decoded;
     this.isAdd = decoded.type === "single" && decoded.request.type === "add";
@@ -251,7 +285,7 @@ class Call implements Applicant {
     const schedule: ScheduleRead = (read) => this.schedule(read);
     try {
       if (decoded.type === "single")
-        return bookie.handle(decoded.request, (response) => this.respond(decoded.encode, response), schedule);
+        return bookie.handle(decoded.request, (response) => this.handled(decoded.encode, response), schedule);
       // A batch counts as one read until it is complete, because it holds its entries until then.
       schedule((finished) =>
         readBatch(bookie.handle.bind(bookie), decoded.batch, (status, entries) => {
@@ -273,6 +307,15 @@ class Call implements Applicant {
         finished();
       }
     });
+  }
+
+  private handled(encode: (response: BookieResponse) => Uint8Array, response: BookieResponse): void {
+    const { batch } = this;
+    if (batch === undefined || response.type !== "add" || response.status !== "EOK")
+      return this.respond(encode, response);
+    if (this.isAnswered) return;
+    this.isAnswered = true;
+    batch.add(this.position, response);
   }
 
   /** Most responses are encoded in a later turn, outside the guard of the stream. */

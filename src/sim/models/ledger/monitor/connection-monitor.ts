@@ -2,14 +2,15 @@ import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection } from "../../../../core/io/wire.ts";
 import type { BookieLimits } from "../../../../core/ledger/bookie/limits.ts";
-import { decodeRequest, decodeResponse } from "../../../../core/ledger/protocol/frames.ts";
+import { splitBatch } from "../../../../core/ledger/protocol/add-batch.ts";
+import { decodeRequestOrBatch, decodeResponse, encodeResponse } from "../../../../core/ledger/protocol/frames.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
-import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import type { AddResponse, BookieResponse } from "../../../../core/ledger/protocol/response.ts";
 import type { Status } from "../../../../core/ledger/protocol/status.ts";
 import { inject, type ObservedCall, observe } from "../../../engine/hook.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import type { Exchange } from "../model/bookie-model.ts";
-import { type Conditions, protocolLimits } from "../model/bookie-refusals.ts";
+import { type Conditions, isWrite, protocolLimits } from "../model/bookie-refusals.ts";
 import type { BookieFiles } from "../rules/bookie-files.ts";
 import {
   type BatchLimits,
@@ -17,6 +18,7 @@ import {
   decodeV2Response,
   isV2,
   keyOfV2Call,
+  type V2Call,
 } from "../workload/protocol-v2.ts";
 import type { BookieMonitor } from "./bookie-monitor.ts";
 
@@ -51,7 +53,10 @@ interface Pending {
 
 /**
  * Passes the requests and responses of one connection to the bookie's model, and checks the connection's own
- * rules: one timely response to each request, the limit on requests in flight, and when it is closed.
+ * rules: one timely response to each request, the limit on requests in flight, and when it is closed. The model sees
+ * the adds of a batch, and their responses, one by one.
+ *
+ * - `negotiated-batches`: a client sends no batch that the bookie has not allowed on this connection.
  */
 export class BookieConnectionMonitor {
   isOpen = true;
@@ -62,7 +67,10 @@ export class BookieConnectionMonitor {
   private readonly mayOnlyRead: boolean;
   /** Undefined for the probe, which follows no rules. */
   private readonly client: string | undefined;
-  private arriving: Pending | undefined;
+  /** The requests of the frame that the bookie is reading. */
+  private arriving: Pending[] = [];
+  /** What the bookie has stated on this connection. */
+  private batchAddsMax = 0;
   /** What the faults make of the response that is being sent. */
   private altered: Uint8Array | undefined;
   private isV2 = false;
@@ -95,9 +103,8 @@ export class BookieConnectionMonitor {
       frame: (frame) => {
         this.receive(frame);
         inner.frame(frame);
-        if (this.arriving !== undefined)
-          this.arriving.mayHaveWaited = this.bookie.isLookingUp || this.bookie.hasWaitingAdds;
-        this.arriving = undefined;
+        for (const pending of this.arriving.splice(0))
+          pending.mayHaveWaited = this.bookie.isLookingUp || this.bookie.hasWaitingAdds;
         if (this.isMalformed && this.isOpen)
           this.bookie.monitor.fail("bookie-response", "keeps a connection open after a malformed frame");
       },
@@ -114,56 +121,98 @@ export class BookieConnectionMonitor {
   }
 
   private receive(frame: Uint8Array): void {
-    const { monitor, limits, clock } = this.bookie;
     const v2 = isV2(frame) ? decodeV2Call(frame) : undefined;
     this.isMalformed ||= isV2(frame) && v2 === undefined;
     if (this.isMalformed) return;
     this.isV2 = v2 !== undefined;
-    const request = v2?.request ?? decodeRequest(frame);
-    const key = v2 === undefined ? request.txnId : keyOfV2Call(v2);
-    const isWrite =
-      ["add", "write-lac", "force"].includes(request.type) ||
-      ("flag" in request && request.flag === "FENCE_LEDGER");
-    if (isWrite && this.mayOnlyRead) return void this.denied.add(key);
-    const overhead = frame.length - (request.type === "add" ? request.body.length : 0);
-    const isBloated = request.type !== "auth" && overhead > protocolLimits.overheadBytesMax;
-    const isExcess = this.pending.size >= limits.connectionRequestsMax;
+    const requests = v2 === undefined ? this.requestsOf(frame) : [v2.request];
+    let overhead = frame.length;
+    for (const request of requests) if (request.type === "add") overhead -= request.body.length;
+    const isBloated = requests[0]?.type !== "auth" && overhead > protocolLimits.overheadBytesMax;
+    const isExcess = this.pending.size >= this.bookie.limits.connectionRequestsMax;
     const refusal = isExcess ? "ETOOMANYREQUESTS" : isBloated ? "EBADREQ" : undefined;
+    for (const request of requests) this.arrive(request, refusal, v2);
+  }
+
+  private requestsOf(frame: Uint8Array): readonly BookieRequest[] {
+    const request = decodeRequestOrBatch(frame);
+    if (request.type !== "add-batch") return [request];
+    const adds = splitBatch(request, Number.POSITIVE_INFINITY);
+    this.bookie.cluster.world.world.count("add-batch");
+    if (adds.length > this.batchAddsMax)
+      this.bookie.monitor.fail(
+        "negotiated-batches",
+        `receives a batch of ${adds.length} adds, but has allowed ${this.batchAddsMax} on this connection`,
+        request.ledgerId,
+      );
+    return adds;
+  }
+
+  private arrive(request: BookieRequest, refusal: Status | undefined, v2: V2Call | undefined): void {
+    const { monitor, limits, clock } = this.bookie;
+    const key = v2 === undefined ? request.txnId : keyOfV2Call(v2);
+    if (isWrite(request) && this.mayOnlyRead) return void this.denied.add(key);
     const exchange = monitor.model.arrive(
       request,
       this.bookie.conditions(request),
       limits,
       clock.monotonic(),
     );
-    this.arriving = { exchange, batch: v2?.batch, refusal, dueAt: exchange.deadline };
-    this.pending.set(key, this.arriving);
+    const pending = { exchange, batch: v2?.batch, refusal, dueAt: exchange.deadline };
+    this.arriving.push(pending);
+    this.pending.set(key, pending);
     if (this.client !== undefined)
       for (const observer of this.bookie.cluster.requestObservers)
         observer.arrived?.(this.client, monitor.id, request);
   }
 
   private sending(call: ObservedCall<boolean>, frame: Uint8Array): void {
-    this.altered = undefined;
     const v2 = this.isV2 ? decodeV2Response(frame) : undefined;
     const response = v2?.response ?? decodeResponse(frame);
+    if (response.type === "bookie-info") this.batchAddsMax = response.batchAddsMax ?? this.batchAddsMax;
+    if (response.type === "add" && response.count !== undefined) this.sendingMany(call, response);
+    else this.altered = this.sendingOne(call, frame, response, v2);
+  }
+
+  /** A fault that turns one of the acknowledgements into an error does so for all that share its frame. */
+  private sendingMany(call: ObservedCall<boolean>, { count = 1, ...shared }: AddResponse): void {
+    this.altered = undefined;
+    for (let n = 0; n < count; n++) {
+      const txnId = shared.txnId + BigInt(n);
+      const request = this.pending.get(txnId)?.exchange.request;
+      const entryId = n > 0 && request?.type === "add" ? request.entryId : shared.entryId;
+      const response = { ...shared, txnId, entryId };
+      const frame = encodeResponse(response);
+      const altered = this.sendingOne(call, frame, response) ?? frame;
+      if (altered !== frame)
+        this.altered = encodeResponse({ ...shared, count, status: decodeResponse(altered).status });
+    }
+  }
+
+  /** @returns what the faults make of the frame. */
+  private sendingOne(
+    call: ObservedCall<boolean>,
+    frame: Uint8Array,
+    response: BookieResponse,
+    v2?: ReturnType<typeof decodeV2Response>,
+  ): Uint8Array | undefined {
+    const { monitor } = this.bookie;
     const key = v2?.key ?? response.txnId;
     if (this.denied.has(key)) {
       if (response.status !== "EUA")
-        this.bookie.monitor.fail(
-          "bookie-response",
-          `answers a write with ${response.status}, although the client may only read`,
-        );
-      return call.ended((_, isSent) => (isSent ? this.denied.delete(key) : this.noteBlocked()));
+        monitor.fail("bookie-response", `answers a write with ${response.status}, although the client may only read`);
+      return void call.ended((_, isSent) => (isSent ? this.denied.delete(key) : this.noteBlocked()));
     }
     const pending = this.pending.get(key);
     if (pending === undefined)
-      return this.bookie.monitor.fail("bookie-response", `sends a response that matches no request: ${key}`);
-    this.altered = this.bookie.sending(frame, pending.exchange.request, response);
+      return void monitor.fail("bookie-response", `sends a response that matches no request: ${key}`);
+    const altered = this.bookie.sending(frame, pending.exchange.request, response);
     call.ended((_, isSent) => {
       if (!isSent) return this.noteBlocked();
       this.pending.delete(key);
       this.sent(pending, response, v2?.entries ?? []);
     });
+    return altered;
   }
 
   private sent(pending: Pending, response: BookieResponse, entries: readonly Uint8Array[]): void {
@@ -213,7 +262,8 @@ export class BookieConnectionMonitor {
         return this.fail(pending, flaw[0], `with ${status}, but ${flaw[1]}`);
     }
     if (
-      pending === this.arriving &&
+      this.arriving.length === 1 &&
+      pending === this.arriving[0] &&
       status !== "EOK" &&
       status !== "ENOENTRY" &&
       exchange.request.type !== "force"

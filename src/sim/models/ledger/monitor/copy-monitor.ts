@@ -2,7 +2,7 @@ import { concatBytes } from "../../../../core/base/bytes.ts";
 import { type Micros, second } from "../../../../core/base/units.ts";
 import type { WireNetwork } from "../../../../core/io/wire.ts";
 import { ledgerName } from "../../../../core/ledger/events.ts";
-import { decodeRequest, decodeResponse } from "../../../../core/ledger/protocol/frames.ts";
+import { decodeRequestOrBatch, decodeResponse } from "../../../../core/ledger/protocol/frames.ts";
 import { observe } from "../../../engine/hook.ts";
 import { brokenPrecondition } from "../../../engine/precondition.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
@@ -45,7 +45,7 @@ export function watchCopies(
       },
     });
     observe(connection, "send", (_call, frame, parts) => {
-      const request = decodeRequest(concatBytes([frame, ...(parts ?? [])]));
+      const request = decodeRequestOrBatch(concatBytes([frame, ...(parts ?? [])]));
       const now = clock.monotonic();
       if (request.type === "list-entries") {
         unanswered += 1;
