@@ -3,7 +3,11 @@ import type { Clock } from "../../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection } from "../../../../core/io/wire.ts";
 import type { BookieLimits } from "../../../../core/ledger/bookie/limits.ts";
 import { splitBatch } from "../../../../core/ledger/protocol/add-batch.ts";
-import { decodeRequestOrBatch, decodeResponse, encodeResponse } from "../../../../core/ledger/protocol/frames.ts";
+import {
+  decodeRequestOrBatch,
+  decodeResponse,
+  encodeResponse,
+} from "../../../../core/ledger/protocol/frames.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { AddResponse, BookieResponse } from "../../../../core/ledger/protocol/response.ts";
 import type { Status } from "../../../../core/ledger/protocol/status.ts";
@@ -138,7 +142,6 @@ export class BookieConnectionMonitor {
     const request = decodeRequestOrBatch(frame);
     if (request.type !== "add-batch") return [request];
     const adds = splitBatch(request, Number.POSITIVE_INFINITY);
-    this.bookie.cluster.world.world.count("add-batch");
     if (adds.length > this.batchAddsMax)
       this.bookie.monitor.fail(
         "negotiated-batches",
@@ -200,7 +203,10 @@ export class BookieConnectionMonitor {
     const key = v2?.key ?? response.txnId;
     if (this.denied.has(key)) {
       if (response.status !== "EUA")
-        monitor.fail("bookie-response", `answers a write with ${response.status}, although the client may only read`);
+        monitor.fail(
+          "bookie-response",
+          `answers a write with ${response.status}, although the client may only read`,
+        );
       return void call.ended((_, isSent) => (isSent ? this.denied.delete(key) : this.noteBlocked()));
     }
     const pending = this.pending.get(key);
