@@ -34,6 +34,21 @@ export function resetElectionTimer(s: RaftState): void {
     s.now + (s.awaitsResult ? electionResultTimeout(s, timeout) : timeout + s.timeoutExtension);
 }
 
+/** Leaves the peers of a new group time to connect: by default 50 to 100 ms. */
+const firstTimeoutDivisor = 6;
+
+/**
+ * A node in term 0 has never had a leader to wait for, so its first timeout is short. If the group has one after all,
+ * the pre-vote fails.
+ */
+export function startElectionTimer(s: RaftState): void {
+  resetElectionTimer(s);
+  // A single-node group cannot have another leader, so it campaigns immediately.
+  if (s.peers.length === 0) s.electionDeadline = s.now;
+  else if (s.term === 0)
+    s.electionDeadline = s.now + Math.ceil((s.electionDeadline - s.now) / firstTimeoutDivisor);
+}
+
 /** The connection to the leader broke. Forget the last contact and start a pre-vote soon. */
 export function leaderLost(s: RaftState): void {
   s.leaderHeardAt = Number.NEGATIVE_INFINITY;

@@ -16,7 +16,7 @@ import {
   onRequestVote,
   onRequestVoteResult,
   onTimeoutNow,
-  resetElectionTimer,
+  startElectionTimer,
   stopParticipating,
 } from "./election.ts";
 import type { Effect, Participation, RaftEvent, RaftStart } from "./event.ts";
@@ -209,9 +209,7 @@ export class Raft {
 
   private start(): void {
     const s = this.state;
-    resetElectionTimer(s);
-    // A single-node group cannot have another leader, so it campaigns immediately.
-    if (s.peers.length === 0) s.electionDeadline = s.now;
+    startElectionTimer(s);
     if (s.members !== undefined) traceMembers(s);
     emitRoleChange(s, "start");
     commitAtStart(s, this.committed);

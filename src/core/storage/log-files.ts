@@ -165,14 +165,16 @@ export class LogFiles {
    * under the temporary name.
    * @param background omit it if there are no concurrent appends to delay.
    */
-  *create(number: number, background?: Background): Task<Segment> {
+  *create(number: number, size: number, background?: Background): Task<Segment> {
     const unfinished = this.unfinishedPath(number);
     const file = yield* wait<DiskFile>((done) => this.disk.open(unfinished, "new", done));
     try {
       // From now on this file proves that the previous segment existed, even if a power failure loses that
       // one.
       yield* this.syncDirectory();
-      yield* background === undefined ? this.fillAtOnce(file) : this.fillGradually(file, background);
+      yield* background === undefined
+        ? this.fillAtOnce(file, size)
+        : this.fillGradually(file, size, background);
       yield* wait<void>((done) => this.disk.rename(unfinished, this.path(number), done));
       yield* this.syncDirectory();
     } catch (error) {
@@ -180,16 +182,16 @@ export class LogFiles {
       file.close(() => undefined);
       throw error;
     }
-    return this.segment(number, file, this.segmentBytes);
+    return this.segment(number, file, size);
   }
 
   /**
    * Uses small writes, because Linux caches a large write in pages of up to 2 MiB, and then scans the whole
    * page for each append to it. That tripled the CPU time of a small synced write.
    */
-  private *fillAtOnce(file: DiskFile): Task<void> {
-    for (let at = 0; at < this.segmentBytes; at += zeroBlockBytes)
-      yield* this.zero(file, at, Math.min(this.segmentBytes, at + zeroBlockBytes));
+  private *fillAtOnce(file: DiskFile, size: number): Task<void> {
+    for (let at = 0; at < size; at += zeroBlockBytes)
+      yield* this.zero(file, at, Math.min(size, at + zeroBlockBytes));
     yield* wait<void>((done) => file.sync(done));
   }
 
@@ -197,9 +199,9 @@ export class LogFiles {
    * Syncs each chunk, so that no append waits behind a large sync. Overdue chunks share a sync, because one sync
    * of the log covers many times as much: with slow syncs or long turns, the zeros would never catch up.
    */
-  private *fillGradually(file: DiskFile, { pace, onWriteError }: Background): Task<void> {
-    const { aheadBytes, segmentBytes } = this;
-    const chunkEnd = (start: number): number => Math.min(segmentBytes, start + aheadBytes);
+  private *fillGradually(file: DiskFile, size: number, { pace, onWriteError }: Background): Task<void> {
+    const { aheadBytes } = this;
+    const chunkEnd = (start: number): number => Math.min(size, start + aheadBytes);
     const zeroChunk = (start: number): Task<void> =>
       wait<void>((done) =>
         runTask(this.zero(file, start, chunkEnd(start)), (error) => {
@@ -208,8 +210,8 @@ export class LogFiles {
         }),
       );
     const chunksMax = Math.min(overdueChunksMax, Math.ceil(overdueBytesMax / aheadBytes));
-    for (let at = 0; at < segmentBytes; ) {
-      const allowed = Math.min(yield* pace(at), segmentBytes - 1);
+    for (let at = 0; at < size; ) {
+      const allowed = Math.min(yield* pace(at), size - 1);
       const count = Math.min(chunksMax, 1 + Math.floor((allowed - at) / aheadBytes));
       if (count === 1) yield* this.zeroSynced(file, at, chunkEnd(at));
       else {

@@ -157,6 +157,7 @@ export class LogWriter {
     assert(first !== undefined && first.index === this.end.index + 1, "entries are written in order");
     assert(first.pos === this.end.pos, "an entry's pos continues the log");
     yield* this.reserveRestOfSegment();
+    if (this.mayOutrunPreallocation(entries)) yield* wait<void>((done) => this.preallocator.whenIdle(done));
     if (!this.fits(first.size)) {
       // On a full disk the next segment may take long to appear, and its header is what proves the earlier
       // records synced. Also, this gives a log that is never idle a marker with the commit index, so that
@@ -174,6 +175,17 @@ export class LogWriter {
     this.end = endOf(last);
     this.unmarked = true;
     return batch.length;
+  }
+
+  /**
+   * Appends can fill the small first segment faster than the next one is preallocated. They enter its reserve only
+   * once that has succeeded or found the disk full, because until then nothing stops the clients.
+   */
+  private mayOutrunPreallocation(entries: readonly Entry[]): boolean {
+    const { segmentBytes, reserveBytes, batchBytesMax } = this.options;
+    if (this.filePosition.segment > 0 || this.active.size >= segmentBytes) return false;
+    const bytes = Math.min(batchBytesMax, endOf(entries.at(-1) as Entry).pos - this.end.pos);
+    return this.preallocator.isUndecided && this.freeBytes - bytes < reserveBytes;
   }
 
   /** Whether a batch fits into the segment. A segment's first batch may make it grow. */

@@ -49,6 +49,15 @@ export const defaultStoreLimits: StoreLimits = {
   indexIntervalBytes: 64 * kibibyte,
 };
 
+/**
+ * A new log starts only once its first segment is filled with zeros, so that one is smaller. It has the whole reserve,
+ * and a third of the usual space for clients.
+ */
+export function firstSegmentBytes({ segmentBytes, reserveBytes }: StoreLimits): number {
+  const pages = Math.ceil((reserveBytes + (segmentBytes - reserveBytes) / 3) / segmentHeaderBytes);
+  return Math.min(segmentBytes, Math.max(2, pages) * segmentHeaderBytes);
+}
+
 export function checkStoreOptions(options: StoreOptions): void {
   const { segmentBytes, reserveBytes, aheadBytes, batchBytesMax, readBytesMax, indexIntervalBytes } = options;
   assert(

@@ -9,6 +9,7 @@ import {
   recordHeaderBytes,
 } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
+import { areSharedZeros } from "../io/shared-zeros.ts";
 import { type BatchHeader, batchMagic, decodeBatchHeader } from "./format/batch.ts";
 import {
   alignUp,
@@ -68,6 +69,7 @@ export function follows(end: LogEnd, next: LogEnd): boolean {
 
 /** @returns the offset after the last non-zero byte in [from, to); `from` if all are zero. */
 export function endOfData(bytes: Uint8Array, from: number, to: number): number {
+  if (areSharedZeros(bytes)) return Math.min(from, to);
   // Preallocated space is a long run of zeros, so compare aligned 32-bit words.
   const shift = (4 - (bytes.byteOffset % 4)) % 4;
   const count = Math.floor((bytes.length - shift) / 4);

@@ -64,6 +64,11 @@ export class SegmentPreallocator {
     return this.segment?.size ?? 0;
   }
 
+  /** It is not known yet whether the disk has space for the next segment. */
+  get isUndecided(): boolean {
+    return this.creating && !this.full;
+  }
+
   /** An append is waiting for space, and blocks all later operations. */
   get isAwaited(): boolean {
     return this.waiting !== undefined || this.spaceWaiter !== undefined;
@@ -128,7 +133,9 @@ export class SegmentPreallocator {
     };
     try {
       const recycled = yield* this.files.recycle(number);
-      this.keep(recycled ?? (yield* this.files.create(number, { pace, onWriteError })));
+      this.keep(
+        recycled ?? (yield* this.files.create(number, this.files.segmentBytes, { pace, onWriteError })),
+      );
     } catch (error) {
       // Remove the partial file to free its space. After an I/O failure, touch nothing and report it
       // immediately; the next start removes the file.

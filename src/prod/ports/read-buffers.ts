@@ -1,8 +1,8 @@
-import { kibibyte, mebibyte } from "../../core/base/units.ts";
+import { kibibyte } from "../../core/base/units.ts";
+import { sharedZeros, sharedZerosBytesMax } from "../../core/io/shared-zeros.ts";
 
-/** Only reads of these sizes are compared with zeros. */
+/** Smaller reads are not compared with zeros. */
 const comparedBytesMin = 64 * kibibyte;
-const comparedBytesMax = mebibyte;
 
 /**
  * Allocates the buffers for file reads.
@@ -12,7 +12,6 @@ const comparedBytesMax = mebibyte;
  * Readers must not modify what they read, so reads of zeros share one result, and their buffer is used again.
  */
 export class ReadBuffers {
-  private zeros: Uint8Array | undefined;
   private spare: Uint8Array | undefined;
 
   /** @returns a buffer with arbitrary content, for a read to overwrite. */
@@ -29,9 +28,8 @@ export class ReadBuffers {
    */
   finish(buffer: Uint8Array, filled: number): Uint8Array {
     if (filled < buffer.length) return buffer.slice(0, filled);
-    if (filled < comparedBytesMin || filled > comparedBytesMax) return buffer;
-    this.zeros ??= new Uint8Array(comparedBytesMax);
-    const zeros = this.zeros.subarray(0, filled);
+    if (filled < comparedBytesMin || filled > sharedZerosBytesMax) return buffer;
+    const zeros = sharedZeros(filled);
     // The comparison stops at the first difference, so it costs a read of data almost nothing.
     if (Buffer.compare(buffer, zeros) !== 0) return buffer;
     this.spare = buffer;

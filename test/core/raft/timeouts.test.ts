@@ -21,6 +21,23 @@ function hearLeaderAfter(machine: Machine, gaps: readonly number[]): void {
   }
 }
 
+describe("the first election timeout", () => {
+  it("is short in term 0, only once, and starts with a pre-vote", () => {
+    const machine = new Machine();
+    expect(timeLeft(machine)).to.equal(electionMin / 6);
+    machine.tick(timeLeft(machine));
+    expect(machine.raft.view).to.include({ role: "pre-candidate", term: 0 });
+    expect(timeLeft(machine)).to.equal(electionMin);
+  });
+
+  it("is a whole one after a restart in a later term, and once a leader is heard", () => {
+    expect(timeLeft(new Machine({ term: 1 }))).to.equal(electionMin);
+    const machine = new Machine();
+    machine.receive(1, heartbeatOf(1));
+    expect(timeLeft(machine)).to.equal(electionMin);
+  });
+});
+
 describe("adaptive timeouts", () => {
   it("wait for a candidate's own sync, and then for two more", () => {
     const machine = new Machine();

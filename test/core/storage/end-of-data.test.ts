@@ -1,6 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
+import { areSharedZeros } from "#core/io/shared-zeros";
 import { endOfData } from "#core/storage/scanner";
+import { ReadBuffers } from "#prod/ports/read-buffers";
 
 describe("the end of data among zeros", () => {
   it("follows the last non-zero byte, at any offset in the buffer", () => {
@@ -18,6 +20,20 @@ describe("the end of data among zeros", () => {
         expect(endOfData(bytes, from, to)).to.equal(expected);
       }),
       { numRuns: 2_000 },
+    );
+  });
+
+  it("is not searched again in a read of zeros, but in any read with one other byte", () => {
+    const length = 65_536;
+    const buffers = new ReadBuffers();
+    const zeros = buffers.finish(buffers.take(length).fill(0), length);
+    expect([areSharedZeros(zeros), endOfData(zeros, 5, length)]).to.deep.equal([true, 5]);
+    fc.assert(
+      fc.property(fc.nat(length - 1), (at) => {
+        const buffer = buffers.take(length).fill(0);
+        buffer[at] = 1;
+        expect(endOfData(buffers.finish(buffer, length), 0, length)).to.equal(at + 1);
+      }),
     );
   });
 });

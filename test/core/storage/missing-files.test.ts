@@ -2,6 +2,7 @@ import { expect } from "chai";
 import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { DiskFault } from "#core/io/disk";
+import { firstSegmentBytes } from "#core/storage/options";
 import { openStore } from "#core/storage/recovery/open-store";
 import { everyChoice } from "#soak/storage/every-choice";
 import { endOfAll, identity, makeEntries, TestLog } from "#soak/storage/log-script";
@@ -117,7 +118,8 @@ function cutOver(used: typeof options, segments: number, closing = false): TestL
   const log = new TestLog(new MemoryDisk(), used);
   const all: Entry[] = [];
   append(log, all, [100]);
-  for (let n = 0; n < segments; n++) append(log, all, [used.segmentBytes - 5_000]);
+  for (let n = 0; n < segments; n++)
+    append(log, all, [(n === 0 ? firstSegmentBytes(used) : used.segmentBytes) - 5_000]);
   append(log, all, [1_000]);
   log.store.truncate(1, endOfAll(all.slice(0, 1), emptyLogEnd));
   if (closing) log.store.close(() => undefined);

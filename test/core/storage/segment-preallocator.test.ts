@@ -13,7 +13,8 @@ describe("the preallocated segment", () => {
     const disk = new MemoryDisk();
     new TestLog(disk, { ...options, segmentBytes: 1 << 20, reserveBytes: 65_536 });
     const pieces = disk.done.filter(({ kind, path }) => kind === "write" && path.endsWith("0000000000.new"));
-    expect(pieces.slice(0, 16).map(({ bytes }) => bytes)).to.deep.equal(new Array(16).fill(65_536));
+    expect(pieces.slice(0, 6).map(({ bytes }) => bytes)).to.deep.equal(new Array(6).fill(65_536));
+    expect(disk.content("g0/segment-0000000000").length).to.equal(6 * 65_536);
   });
 
   it("is zeroed gradually, and is ready before clients have used up their space", () => {
@@ -21,8 +22,14 @@ describe("the preallocated segment", () => {
     const log = new TestLog(disk, options);
     disk.run();
     const all: Entry[] = [];
+    // The first segment is smaller, so this follows the second.
+    while (unfinished(disk) !== "g0/segment-0000000002.new") {
+      all.push(...makeEntries(endOfAll(all, emptyLogEnd), 1, [900]));
+      log.store.append(all.slice(-1));
+      disk.run();
+    }
     const ahead: { used: number; zeros: number }[] = [];
-    for (let used = 4_096; used < 46_000; ) {
+    for (let used = 5_120; used < 46_000; ) {
       const entries = makeEntries(endOfAll(all, emptyLogEnd), 1, [900]);
       all.push(...entries);
       log.store.append(entries);
@@ -95,7 +102,7 @@ describe("the preallocated segment", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, { ...options, segmentBytes: 1 << 20, batchBytesMax: 65_536 });
     const all: Entry[] = [];
-    for (let n = 0; n < 20; n++) {
+    for (let n = 0; n < 9; n++) {
       const entries = makeEntries(endOfAll(all, emptyLogEnd), 1, [60_000]);
       all.push(...entries);
       log.store.append(entries);

@@ -19,7 +19,7 @@ import { tableNumber } from "../format/offset-table.ts";
 import { segmentNumber, unfinishedNumber } from "../format/segment.ts";
 import { LogFiles } from "../log-files.ts";
 import { createMeta, type MetaFile, metaName, openMeta } from "../meta-file.ts";
-import type { StoreOptions } from "../options.ts";
+import { firstSegmentBytes, type StoreOptions } from "../options.ts";
 import { continues } from "../scanner.ts";
 import { isSnapshotName, SnapshotFiles } from "../snapshot-files.ts";
 import type { StoreEvents } from "../store-types.ts";
@@ -252,6 +252,6 @@ function* finishCreation(files: LogFiles, options: StoreOptions): Task<void> {
   }
   yield* files.removeUnfinished();
   yield* files.remove([...files.segments.values()]);
-  files.segments.set(0, yield* files.create(0));
+  files.segments.set(0, yield* files.create(0, firstSegmentBytes(options)));
   yield* createMeta(files.disk, files.directory, files.seed);
 }
