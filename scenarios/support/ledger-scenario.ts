@@ -23,7 +23,6 @@ const smallBuffers: FaultRanges = {
 const ledgerFaults: NemesisPlan = {
   diskAccident: { every: [0, 3 * second, 3 * second] },
   backgroundBug: { oneIn: 6 },
-  bookieWithoutBatches: { oneIn: 3 },
   corruptResponse: { oneIn: [0, 60] },
   failedCopy: { oneIn: 3 },
   journalCrash: { oneIn: 1 },

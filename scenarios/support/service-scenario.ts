@@ -39,6 +39,7 @@ export function bookieScenario({ roles, rolesMin, ...specifics }: Specifics): Sc
     disturbances: {
       metadataOutage: sometimes(2),
       race: sometimes(0.3),
+      bookieWithoutBatches: { oneIn: 3 },
       metadataLag: { oneIn: 2 },
       metadataBreak: { oneIn: [0, 50, 400] },
       metadataPartition: { every: 4_500 * millisecond },

@@ -303,7 +303,8 @@ describe("a group that keeps only the latest part of its log", () => {
       for (const node of cluster.nodes) cluster.diskOf(node).fill(room);
     };
     fill(0);
-    expect(trimmed.append(200), "appends are refused").to.be.below(150);
+    const accepted = trimmed.append(200);
+    expect(accepted, "appends are refused").to.be.below(150);
     expect(trim()).to.be.above(300);
     trimmed.run(5);
     expect(trimmed.append(20), "there is room again").to.equal(20);
@@ -318,7 +319,7 @@ describe("a group that keeps only the latest part of its log", () => {
     fill(Number.POSITIVE_INFINITY);
     trimmed.run(5);
     expect(trimmed.append(20)).to.equal(20);
-    expect(trim()).to.be.above(370);
+    expect(trim()).to.be.at.least(300 + accepted + 40);
     const standings = cluster.nodes.map((node) => trimmed.groupOf(node).status().standing);
     expect(standings, "a snapshot that was given up harms no node").to.deep.equal([
       "member",

@@ -45,7 +45,10 @@ class Rig {
     for (let n = 0; n < entries; n++) {
       if (n === entries - 3) cluster.pass(2 * second);
       cluster.append(writer, new TextEncoder().encode(`entry ${n}.`.padEnd(n < entries - 3 ? 6_000 : 0)));
-      if (n === entries - 4) this.host.node.entries.checkpoint();
+      if (n !== entries - 4) continue;
+      // No checkpoint starts while the previous one is in progress.
+      cluster.pass(second);
+      this.host.node.entries.checkpoint();
     }
     cluster.call((done) => writer.close(done));
     cluster.pass(2 * second);

@@ -143,11 +143,13 @@ describe("injected corruption of a log on disk", () => {
       while (run.now < 4 * second) run.advance(500);
       const readBack = (node: typeof n0): boolean => {
         const disk = run.cluster.diskOf(node);
-        const file = disk.tree.files().find(({ length }) => length >= 65_536);
+        const file = disk.tree.find("g0/segment-0000000000");
         if (file === undefined) throw new Error("the node has a segment");
-        const truth = file.read(0, file.length).slice();
-        const given = disk.readBack(file, 0, file.length);
-        expect(file.read(0, file.length), "the disk itself is as it was").to.deep.equal(truth);
+        // The segment's header and its unused end hold no records.
+        const length = file.read(0, file.length).findLastIndex((byte) => byte !== 0) - 4_096;
+        const truth = file.read(4_096, length).slice();
+        const given = disk.readBack(file, 4_096, length);
+        expect(file.read(4_096, length), "the disk itself is as it was").to.deep.equal(truth);
         return given.every((byte, at) => byte === truth[at]);
       };
       expect(readBack(n0)).to.equal(true);
