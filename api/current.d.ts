@@ -2846,6 +2846,7 @@ declare const occasionalFaults: {
   readonly metadataBreak: "a request to the single metadata tree breaks its connection";
   readonly crashDuringRestore: "a step of a metadata server's restore from a snapshot ends in a crash";
   readonly readOnlyBookie: "a bookie starts as read-only";
+  readonly bookieWithoutBatches: "a bookie starts as one that accepts no batches of adds";
   readonly startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode";
   readonly protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode";
   readonly backgroundBug: "a bookie starts, and its garbage collector throws a bug";

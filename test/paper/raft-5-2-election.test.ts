@@ -15,7 +15,7 @@ import {
 
 describe("Raft §5.2, leader election", () => {
   it("§5.2: a follower that hears nothing for its election timeout campaigns, and not before", () => {
-    const m = new Machine({ draw: () => 1_234 });
+    const m = new Machine({ term: 1, draw: () => 1_234 });
     expect(m.raft.deadline()).to.equal(m.now + electionMin + 1_234);
     m.tick(electionMin + 1_233);
     expect(m.raft.view.role).to.equal("follower");
@@ -28,6 +28,7 @@ describe("Raft §5.2, leader election", () => {
     fc.assert(
       fc.property(fc.nat(0xffff_ffff), (draw) => {
         const m = new Machine({
+          term: 1,
           draw: (key) => {
             keys.push(key);
             return draw;
