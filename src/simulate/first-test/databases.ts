@@ -14,6 +14,8 @@ export interface DatabaseChoice {
   /** What it provides, as `serverNeededBy` names it. */
   readonly servers: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** False if only the code suggests it, and no variable names such a server. */
+  readonly isConfigured: boolean;
 }
 
 const kinds = [
@@ -22,6 +24,7 @@ const kinds = [
     servers: ["PostgreSQL", "database"],
     url: "postgres://app@db:5432/app",
     prefix: /^(DATABASE|DB|PG|POSTGRES(QL)?|TYPEORM)_?/,
+    hostVariable: /^(PG|POSTGRES(QL)?)_?HOST(NAME)?$/,
     usualVariables: ["DATABASE_URL", "PGHOST"],
   },
   {
@@ -29,6 +32,7 @@ const kinds = [
     servers: ["Redis"],
     url: "redis://cache:6379",
     prefix: /^REDIS_?/,
+    hostVariable: /^REDIS_?HOST(NAME)?$/,
     usualVariables: ["REDIS_URL"],
   },
 ] as const;
@@ -43,13 +47,16 @@ export function chooseDatabases(
   configured: Readonly<Record<string, unknown>>,
   { root, schema: given }: { readonly root: string; readonly schema: readonly string[] | undefined },
 ): DatabaseChoice[] {
-  return kinds.flatMap(({ builtIn, servers, url, prefix, usualVariables }) => {
+  return kinds.flatMap(({ builtIn, servers, url, prefix, hostVariable, usualVariables }) => {
     const holdsUrl = (name: string): boolean => new RegExp(`^${builtIn}\\w*://`).test(`${configured[name]}`);
     const names = [...Object.keys(configured), ...scan.variables, ...usualVariables];
     const isUsed =
       scan.servers.has(servers[0]) ||
       (builtIn === "postgres" && (given !== undefined || isPostgresOrm(scan, configured, root)));
-    if (!isUsed && !names.some(holdsUrl)) return [];
+    const isConfigured = Object.keys(configured).some(
+      (name) => holdsUrl(name) || (hostVariable.test(name) && Boolean(configured[name])),
+    );
+    if (!isUsed && !isConfigured) return [];
     const { hostname: host, port } = new URL(url);
     const bySuffix: Record<string, string> = {
       URL: url,
@@ -65,7 +72,7 @@ export function chooseDatabases(
       if (value) env[name] = value;
     }
     const schema = builtIn === "postgres" ? (given ?? findSchema(root)) : undefined;
-    return [{ host, builtIn, servers, env, options: schema === undefined ? {} : { schema } }];
+    return [{ host, builtIn, servers, env, isConfigured, options: schema === undefined ? {} : { schema } }];
   });
 }
 
