@@ -14,6 +14,8 @@ const mask = "***";
 /** A shorter value is masked only where it stands alone in quotes, and a longer one even if it is truncated. */
 const prefixChars = 12;
 const secretsMax = 2_000;
+/** Such as the value of `Access-Control-Allow-Credentials`. Masking it would hide the values of other columns. */
+const keyword = /^(true|false|null|undefined)$/;
 
 export class Secrets {
   private readonly values = new Set<string>();
@@ -25,7 +27,7 @@ export class Secrets {
       if (!/cookie/i.test(headerName)) this.add(value.replace(/^\w+ /, ""));
       else
         for (const cookie of value.split(";", /^set/i.test(headerName) ? 1 : undefined))
-          this.add(cookie.replace(/[^=]*=/, ""), 8);
+          for (const part of partsOf(cookie.replace(/[^=]*=/, ""))) this.add(part, 8);
     }
     for (const [, , value = ""] of text.slice(0, 100_000).matchAll(secretField)) this.add(value);
   }
@@ -50,10 +52,16 @@ export class Secrets {
   }
 
   private add(value: string, charsMin = 3): void {
+    if (keyword.test(value)) return;
     for (const spelling of [value, decoded(value)])
       if (spelling.length >= charsMin && this.values.size < secretsMax) this.values.add(spelling);
     this.pattern = undefined;
   }
+}
+
+/** The database holds the id of a signed cookie, such as `s:ID.SIGNATURE`, without the rest. */
+function partsOf(cookie: string): string[] {
+  return [cookie, ...(decoded(cookie).match(/[\w-]{16,}/g) ?? [])];
 }
 
 function patternOf(secret: string): string {
