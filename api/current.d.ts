@@ -1699,6 +1699,7 @@ interface RaceFinding {
   readonly steps: readonly RaceStep[];
   readonly remedy: string;
   readonly alsoWith: readonly string[];
+  readonly otherNames: readonly string[];
 }
 
 interface RacePlan {
@@ -1731,6 +1732,7 @@ interface RaceResult {
   readonly trials: number;
   readonly masked: readonly string[];
   readonly warnings: readonly string[];
+  readonly error?: string;
 }
 
 interface RaceStep {

@@ -99,6 +99,7 @@ async function search(program: Command, argv: readonly string[], signal: AbortSi
       file: path.join(root, "races.js"),
       stem: name,
       page: options.report,
+      acceptOption: "--accept",
       reportsWhenAborted: true,
       command: (only) => repeatCommand(argv, only),
     },

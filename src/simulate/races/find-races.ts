@@ -51,6 +51,7 @@ export async function findRaces<Data = undefined, Prepared = unknown>(
     {
       file: test.callingFile,
       stem: stemOf(path.parse(test.file).name, call),
+      acceptOption: "accept",
       command: (name) =>
         name === undefined ? test.command : withVariable("QUORUMLOG_RACE", name, test.command),
     },

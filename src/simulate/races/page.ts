@@ -9,6 +9,7 @@ import {
   failureOf,
   headline,
   outcomeLines,
+  recurrenceLines,
   requestLines,
   titleOf,
 } from "./report.ts";
@@ -41,7 +42,7 @@ ${findings.map((finding, i) => section(finding, i + 1, origin.command(finding.na
 }
 
 function section(finding: RaceFinding, number: number, command: string): string {
-  const { kind, steps, remedy, alsoWith } = finding;
+  const { kind, steps, remedy } = finding;
   const rows = steps.map(({ side, text: sent, result, isStale }) => {
     const cell = `<td${isStale ? ' class="stale"' : ""}>${text(sent)}${result === "" ? "" : `<span>→ ${text(result)}</span>`}${isStale ? "<b>stale read</b>" : ""}</td>`;
     return `<tr>${side === "A" ? `${cell}<td></td>` : `<td></td>${cell}`}</tr>`;
@@ -50,6 +51,8 @@ function section(finding: RaceFinding, number: number, command: string): string 
 <pre>${text([...requestLines(finding), "", ...outcomeLines(finding)].join("\n"))}</pre>
 <table class="steps"><tr><th>A</th><th>B</th></tr>${rows.join("")}</table>
 ${remedy === "" ? "" : `<p><b>Remedy:</b> ${text(remedy)}</p>`}
-${alsoWith.length === 0 ? "" : `<p>Also with: ${text(alsoWith.join(", "))}</p>`}
+${recurrenceLines(finding)
+  .map((line) => `<p>${text(line)}</p>`)
+  .join("")}
 <div class="command"><code>${text(command)}</code></div></section>`;
 }

@@ -1,5 +1,5 @@
 /** The text that describes the result of a search. The HTML page uses the same sentences. */
-import { count, wrapped } from "../../explain/story/lines.ts";
+import { count, together, wrapped } from "../../explain/story/lines.ts";
 import { Columns } from "../columns.ts";
 import type { RaceFinding, RaceRequest, RaceStep } from "../guest/races/results.ts";
 import { printable, shortPath } from "../text.ts";
@@ -23,16 +23,26 @@ export function isNote({ kind }: RaceFinding): boolean {
 }
 
 /** Why the search fails a test. Undefined if it passes. */
-export function failureOf({ findings, trials, requests, pairs }: RaceSummary): string | undefined {
+export function failureOf({ findings, trials, requests, pairs, error }: RaceSummary): string | undefined {
   const races = findings.filter((finding) => !isNote(finding));
   if (races.length > 0)
-    return `Found ${count(races.length, "race")}: ${races.map(({ name }) => JSON.stringify(name)).join(", ")}.`;
+    return `Found ${count(races.length, "race")}: ${quoted(races.map(({ name }) => name))}.`;
+  if (error !== undefined) return "The search has stopped before it was complete.";
   if (trials > 0 && pairs.tried > 0) return undefined;
   if (requests === 0)
     return "Nothing was tested: the script sent no HTTP/1 request to a host that runs a program.";
   if (pairs.remaining > 0) return "Nothing was tested: the search stopped before it had judged a pair.";
   if (pairs.notJudged.length > 0) return "Nothing was tested: no pair of requests could be judged.";
-  return "Nothing was tested: no request has two steps between which another request could change its data. Check that the script writes, and that its requests succeed.";
+  return "Nothing was tested: no request has two steps between which another request could change its data. Check that the script writes, and that its requests succeed. SQLite statements with no wait between them cannot be interleaved.";
+}
+
+function quoted(names: readonly string[]): string {
+  return names.map((name) => JSON.stringify(name)).join(", ");
+}
+
+/** Wraps a line, but not inside the name of a finding. */
+function wrappedNames(head: string, line: string): string[] {
+  return wrapped(head, line.replace(/"[^"]*"/g, together), lineChars);
 }
 
 export function headline(summary: RaceSummary): string {
@@ -41,20 +51,23 @@ export function headline(summary: RaceSummary): string {
   return failureOf(summary) ?? `Found no ${known}race${notes === 0 ? "" : `, and ${count(notes, "note")}`}.`;
 }
 
-export function racesText(summary: RaceSummary, origin: Pick<RaceOrigin, "command">): string {
+/** @param only the name of the finding that was asked for. Other notes are shown without their statements. */
+export function racesText(
+  summary: RaceSummary,
+  origin: Pick<RaceOrigin, "command" | "acceptOption">,
+  only?: string,
+): string {
   const { findings, page } = summary;
   const paragraphs = [
-    wrapped("", headline(summary), lineChars),
-    ...findings.flatMap((finding) => findingText(finding, origin)),
-    [
-      ...coverage(summary).flatMap((line) =>
-        wrapped(/^ */.exec(line)?.[0] ?? "", line.trimStart(), lineChars),
-      ),
-    ],
+    wrappedNames("", headline(summary)),
+    ...findings.flatMap((finding) =>
+      findingText(isNote(finding) && finding.name !== only ? { ...finding, steps: [] } : finding, origin),
+    ),
+    coverage(summary).flatMap((line) => wrappedNames(/^ */.exec(line)?.[0] ?? "", line.trimStart())),
     [
       ...(findings.every(isNote)
         ? []
-        : ["To keep a finding from failing the test, pass its name to `accept`."]),
+        : [`To tolerate a finding, pass its name to \`${origin.acceptOption}\`.`]),
       ...(page === undefined ? [] : [`Page: ${shortPath(page)}`]),
     ],
   ];
@@ -62,21 +75,21 @@ export function racesText(summary: RaceSummary, origin: Pick<RaceOrigin, "comman
 }
 
 /** How much was tested. */
-export function coverage({ requests, pairs, trials, masked, warnings, accepted }: RaceSummary): string[] {
+export function coverage(summary: RaceSummary): string[] {
+  const { requests, pairs, trials, masked, warnings, accepted, error } = summary;
   const { tried, skipped, notJudged, remaining } = pairs;
   const more = (list: readonly string[], max: number): string[] =>
     list.length > max ? [...list.slice(0, max), `and ${list.length - max} more`] : [...list];
   return [
     `${count(requests, "request")}: ${count(tried, "pair")} tried in ${count(trials, "trial")}, ${skipped} skipped, ${notJudged.length} not judged.`,
+    ...(error === undefined ? [] : [`The search has stopped. ${error}`]),
     ...(remaining === 0 ? [] : [`The search stopped with ${count(remaining, "pair")} to go.`]),
     ...(notJudged.length === 0 ? [] : ["Not judged, because state outside the databases affects them:"]),
     ...more(notJudged, listedMax).map((line) => `  ${line}`),
     ...(masked.length === 0
       ? []
       : [`Masked, because they vary by themselves: ${more(masked, maskedMax).join(", ")}.`]),
-    ...(accepted.length === 0
-      ? []
-      : [`Accepted: ${accepted.map(({ name }) => JSON.stringify(name)).join(", ")}.`]),
+    ...(accepted.length === 0 ? [] : [`Accepted: ${quoted(accepted.map(({ name }) => name))}.`]),
     ...warnings,
   ];
 }
@@ -105,6 +118,7 @@ export function requestLines({ requests: [a, b], kind }: RaceFinding): string[] 
 export function outcomeLines({ requests, condition, expected, kind }: RaceFinding): string[] {
   const statusText = (statuses: readonly number[]): string =>
     statuses.map((status) => status || "nothing").join(" and ");
+  const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
   const statuses = requests.map(({ status }) => status);
   const happened =
     kind === "crash"
@@ -115,12 +129,22 @@ export function outcomeLines({ requests, condition, expected, kind }: RaceFindin
     ...requests
       .filter(({ status, response }) => status >= 400 && response !== "")
       .map(({ side, response }) => `  ${side}: ${response}`),
-    ...expected.flatMap(({ order, statuses, differences }) => [
-      kind === "crash"
-        ? `Compared with ${order}:`
-        : `${order} answer ${statusText(statuses)}.${differences.length === 0 ? "" : " Compared with that:"}`,
-      ...differences.map((line) => `  ${line}`),
-    ]),
+    ...expected.flatMap(({ order, statuses, differences }, index) => {
+      if (kind === "crash") return [`Compared with ${order}:`, ...indented(differences)];
+      const answers = `${order} answer ${statusText(statuses)}.`;
+      if (differences.length === 0) return answers;
+      return `${differences}` === `${expected[index - 1]?.differences}`
+        ? `${answers} The difference is the same.`
+        : [`${answers} Compared with that:`, ...indented(differences)];
+    }),
+  ];
+}
+
+/** Where else the same cause shows. */
+export function recurrenceLines({ alsoWith, otherNames }: RaceFinding): string[] {
+  return [
+    ...(alsoWith.length === 0 ? [] : [`Also with: ${alsoWith.join(", ")}`]),
+    ...(otherNames.length === 0 ? [] : [`The same statements race in: ${quoted(otherNames)}`]),
   ];
 }
 
@@ -129,7 +153,7 @@ export function stepText({ text, result }: RaceStep): string {
 }
 
 function findingText(finding: RaceFinding, origin: Pick<RaceOrigin, "command">): string[][] {
-  const { name, kind, steps, remedy, alsoWith } = finding;
+  const { name, kind, steps, remedy } = finding;
   const indented = (line: string): string[] =>
     wrapped(`  ${/^ */.exec(line)?.[0]}`, line.trimStart(), lineChars);
   const columns = new Columns(["A", "B"], lineChars - 2);
@@ -148,7 +172,7 @@ function findingText(finding: RaceFinding, origin: Pick<RaceOrigin, "command">):
     rows.length === 0 ? [] : [...columns.heading(), ...rows].map((line) => `  ${line}`),
     [
       ...(remedy === "" ? [] : wrapped("  Remedy: ", remedy, lineChars)),
-      ...(alsoWith.length === 0 ? [] : wrapped("  Also with: ", alsoWith.join(", "), lineChars)),
+      ...recurrenceLines(finding).flatMap((line) => wrappedNames("  ", line)),
       `  Replay: ${origin.command(name)}`,
     ],
   ];

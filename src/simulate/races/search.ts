@@ -6,7 +6,7 @@ import { count } from "../../explain/story/lines.ts";
 import { ProgressLine } from "../../prod/base/progress-line.ts";
 import { withDebugger } from "../debugging.ts";
 import type { RaceProgress } from "../guest/protocol.ts";
-import type { RaceResult } from "../guest/races/results.ts";
+import type { RaceFinding, RaceResult } from "../guest/races/results.ts";
 import { closeChildren } from "../pool.ts";
 import { report } from "../report.ts";
 import { SimulationError } from "../simulation-error.ts";
@@ -26,6 +26,8 @@ export interface RaceOrigin {
   readonly page?: string | undefined;
   /** The shell command that repeats the search, or looks for one finding. */
   command(only?: string): string;
+  /** How the user spells the option `accept`. */
+  readonly acceptOption: string;
   /** Whether an abort reports what was found so far, instead of throwing. */
   readonly reportsWhenAborted?: boolean;
 }
@@ -42,10 +44,11 @@ export async function searchRaces(options: unknown, origin: RaceOrigin): Promise
   const given = await parseRaceOptions(options, origin.file);
   const config = { ...given, ...withDebugger(given) };
   const result = await resultOf(config, origin, stack);
-  const isAccepted = ({ name }: { name: string }): boolean => config.accept.includes(name);
-  const isComplete = result.pairs.remaining === 0 && config.plan.races?.only === undefined;
+  const only = config.plan.races?.only;
+  const isAccepted = (finding: RaceFinding): boolean => hasName(finding, config.accept);
+  const isComplete = result.pairs.remaining === 0 && result.error === undefined && only === undefined;
   const unused = config.accept.filter(
-    (name) => isComplete && !result.findings.some((one) => one.name === name),
+    (name) => isComplete && !result.findings.some((finding) => hasName(finding, [name])),
   );
   let summary: RaceSummary = {
     ...result,
@@ -53,7 +56,8 @@ export async function searchRaces(options: unknown, origin: RaceOrigin): Promise
     accepted: result.findings.filter(isAccepted),
     warnings: [
       ...result.warnings,
-      ...unused.map((name) => `accept: ${JSON.stringify(name)} was not found, so remove it.`),
+      ...(only === undefined ? [] : [`Only ${JSON.stringify(only)} was looked for.`]),
+      ...unused.map((name) => `${origin.acceptOption}: ${JSON.stringify(name)} was not found, so remove it.`),
     ],
   };
   if (summary.findings.some((finding) => !isNote(finding)) || origin.page !== undefined) {
@@ -71,7 +75,15 @@ export async function searchRaces(options: unknown, origin: RaceOrigin): Promise
       };
     }
   }
-  return { summary, text: racesText(summary, origin), isFailed: failureOf(summary) !== undefined };
+  return {
+    summary,
+    text: racesText(summary, origin, only),
+    isFailed: failureOf(summary) !== undefined,
+  };
+}
+
+function hasName({ name, otherNames }: RaceFinding, names: readonly string[]): boolean {
+  return [name, ...otherNames].some((one) => names.includes(one));
 }
 
 async function resultOf(config: RaceConfig, origin: RaceOrigin, stack: string): Promise<RaceResult> {
@@ -85,7 +97,7 @@ async function resultOf(config: RaceConfig, origin: RaceOrigin, stack: string): 
     const news = latest.findings.filter(
       (finding) =>
         !isNote(finding) &&
-        !config.accept.includes(finding.name) &&
+        !hasName(finding, config.accept) &&
         !known.some((one) => one.name === finding.name && !isNote(one)),
     );
     if (news.length === 0) return;
@@ -116,7 +128,7 @@ async function resultOf(config: RaceConfig, origin: RaceOrigin, stack: string): 
   // What was found before the run failed still holds.
   if (latest === undefined || latest.findings.every(isNote))
     throw new SimulationError({ failed: trial, shrunk, ...described }, stack);
-  return { ...latest, warnings: [...latest.warnings, `The search has stopped. ${trial.problem.message}`] };
+  return { ...latest, error: trial.problem.message };
 }
 
 function progressText(name: string, result: RaceResult | undefined): string {

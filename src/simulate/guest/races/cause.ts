@@ -8,11 +8,13 @@ export interface StaleRead {
   readonly step: Step;
   readonly side: Side;
   readonly table: string;
+  /** The request's next write to that table, or else to any. */
+  readonly write: Step;
 }
 
 /**
  * A read of a table that the other request changed afterwards, by a request that went on to write. Of several, the
- * best is one that has another result when the other request comes first.
+ * best is one whose request writes after the other one, and that has another result when the other one comes first.
  */
 export function staleReadOf(
   steps: readonly Step[],
@@ -28,17 +30,16 @@ export function staleReadOf(
     const { shape, nth } = nameOf(step, own);
     const later = serial.find(({ first }) => first !== side)?.traces[side] ?? serial[0]?.traces.B;
     const counterpart = later?.steps.filter((one) => one.shape === shape)[nth];
-    const isChanged = counterpart !== undefined && resultOf(counterpart) !== resultOf(step);
+    const change = counterpart === undefined ? 0.5 : Number(resultOf(counterpart) !== resultOf(step));
+    const ownWrites = own.slice(own.indexOf(step)).filter(({ writes }) => writes.length > 0);
     return step.reads.flatMap((table) => {
       const write = steps.findLast((one) => one.by === otherSide[side] && one.writes.includes(table));
       if (write === undefined || steps.indexOf(commitOf(write, steps)) < i) return [];
       const actsLater = steps.indexOf(commitOf(steps[lastWrite] as Step, steps)) > steps.indexOf(write);
       const score =
-        8 * Number(isChanged) +
-        4 * Number(tables.includes(table)) +
-        2 * Number(actsLater) +
-        Number(side === held);
-      return [{ step, side, table, score }];
+        8 * Number(actsLater) + 6 * change + 6 * Number(tables.includes(table)) + Number(side === held);
+      const next = ownWrites.find(({ writes }) => writes.includes(table)) ?? (ownWrites[0] as Step);
+      return [{ step, side, table, write: next, score }];
     });
   });
   return candidates.sort((a, b) => a.score - b.score).at(-1);
@@ -72,18 +73,24 @@ export function remedyOf(
   if (stale === undefined)
     return anomaly.kind === "data" ? "Put the writes of each request into one transaction." : "";
   const { step, side, table } = stale;
+  const write = stale.write.writes.includes(table) ? stale.write : undefined;
   if (hasCalls)
     return "Claim the work with one conditional write before the call, and give the call an idempotency key.";
-  if (step.kind === "redis") return "Use one atomic command, such as INCR or SET … NX, or a Lua script.";
-  const write = steps
-    .slice(steps.indexOf(step))
-    .find(({ by, writes }) => by === side && writes.includes(table));
+  if (step.kind === "redis")
+    return /^(get|exists) /i.test(step.shape)
+      ? "Use one atomic command, such as INCR or SET … NX, or a Lua script."
+      : "Do the read and the write in one Lua script, or WATCH the key and retry.";
+  const isReinserted = steps
+    .slice(steps.indexOf(stale.write))
+    .some(({ by, shape, writes }) => by === side && shape.startsWith("insert ") && writes.includes(table));
   const exclusively =
     step.kind === "sqlite"
       ? "do the read and the write in one transaction, with no await between them"
       : "read the row with SELECT … FOR UPDATE in the same transaction";
   if (write?.shape.startsWith("update "))
     return `Make the update atomic, with the check in its WHERE clause (SET n = n - 1 WHERE n > 0), or ${exclusively}.`;
+  if (write?.shape.startsWith("delete ") && isReinserted)
+    return `Add a unique index to ${table}, or lock the parent row before its rows are replaced.`;
   if (write?.shape.startsWith("delete "))
     return `Act only if the DELETE has removed a row, or ${exclusively}.`;
   const isLookup =

@@ -9,6 +9,7 @@ import type { Supervisor } from "../run/supervisor.ts";
 import { type Ask, PostgresStore } from "./stores/postgres.ts";
 import { RedisStore } from "./stores/redis.ts";
 import { SqliteStore } from "./stores/sqlite.ts";
+import { SqliteAccess } from "./stores/sqlite-access.ts";
 import { StandInStore } from "./stores/stand-in.ts";
 import type { Changes, Item, Row, Store } from "./stores/store.ts";
 import type { Task } from "./task.ts";
@@ -30,6 +31,7 @@ export class Data {
   readonly stores: Store[] = [];
   private readonly run: RunState;
   private readonly sqliteStores = new Map<string, SqliteStore>();
+  private supervisors: ReadonlyMap<string, Supervisor> = new Map();
   /** As of the last `capture` or `restore`. */
   private current = new Map<string, Counted>();
 
@@ -43,7 +45,8 @@ export class Data {
     let store = this.sqliteStores.get(key);
     if (store === undefined) {
       const target = posix.basename(connection.options.path) || ":memory:";
-      store = new SqliteStore(target, this.sqliteStores.size === 0 ? "" : `${target}:`, path === null);
+      const access = new SqliteAccess(path, () => this.supervisors.get(guest.host.name)?.guest);
+      store = new SqliteStore(target, this.sqliteStores.size === 0 ? "" : `${target}:`, access);
       this.sqliteStores.set(key, store);
     }
     store.connected(guest, connection);
@@ -52,6 +55,7 @@ export class Data {
   /** @param killService ends the transactions that block the search. */
   *open(supervisors: ReadonlyMap<string, Supervisor>, killService: () => void): Task {
     const { run, stores } = this;
+    this.supervisors = supervisors;
     const askOf =
       (name: string, host: string): Ask =>
       (statement, parameters, done) => {

@@ -1,12 +1,11 @@
 /** Turns confirmed anomalies into findings, one for each cause. */
 import { type Micros, millisecond } from "../../../core/base/units.ts";
-import { abridgedSql } from "../../databases/sql-text.ts";
 import { remedyOf, type StaleRead } from "./cause.ts";
 import { differences } from "./differences.ts";
 import type { Anomaly } from "./judge.ts";
-import type { RaceFinding, RaceStep } from "./results.ts";
+import type { RaceFinding } from "./results.ts";
 import { type Outcome, otherSide, type Pair } from "./runner.ts";
-import { resultOf, type Side, type Step, touched } from "./steps.ts";
+import { oneLine, shownSteps } from "./shown-steps.ts";
 
 /** An anomaly, with the run that has shown it. */
 export interface Witness {
@@ -18,8 +17,7 @@ export interface Witness {
 }
 
 const seriousness: readonly RaceFinding["kind"][] = ["data", "exit", "crash", "response", "error"];
-const stepsMax = 60;
-const textCharsMax = 300;
+const pathCharsMax = 300;
 const bodyCharsMax = 200;
 
 /** The route with the stale read, and the table. Without such a read, both routes and the tables that differ. */
@@ -31,15 +29,20 @@ export function findingName({ pair: { recorded }, anomaly, stale }: Witness): st
   return `${routes}: ${anomaly.kind === "data" ? tables[0] : anomaly.kind}`;
 }
 
+interface Entry {
+  readonly finding: RaceFinding;
+  readonly rank: number;
+  /** Equal for routes that share the faulty code. */
+  readonly cause: string;
+  /** Those that have been paired with the one in the name. */
+  readonly routes: Set<string>;
+}
+
 export class Findings {
   /** Counts the changes of `all`. */
   version = 0;
   private readonly callees: readonly string[];
-  /** `routes` are those that have been paired with the one in the name. */
-  private readonly byName = new Map<
-    string,
-    { readonly finding: RaceFinding; readonly rank: number; readonly routes: Set<string> }
-  >();
+  private readonly byName = new Map<string, Entry>();
 
   /** @param callees the stand-ins. */
   constructor(callees: readonly string[]) {
@@ -47,8 +50,17 @@ export class Findings {
   }
 
   get all(): RaceFinding[] {
-    const entries = [...this.byName.values()].sort((a, b) => a.rank - b.rank);
-    return entries.map(({ finding, routes }) => ({ ...finding, alsoWith: [...routes].slice(1) }));
+    const byCause = new Map<string, RaceFinding>();
+    for (const { finding, cause, routes } of [...this.byName.values()].sort((a, b) => a.rank - b.rank)) {
+      const first = byCause.get(cause);
+      byCause.set(
+        cause,
+        first === undefined
+          ? { ...finding, alsoWith: [...routes].slice(1) }
+          : { ...first, otherNames: [...first.otherNames, finding.name] },
+      );
+    }
+    return [...byCause.values()];
   }
 
   /** Whether it would add to the report. */
@@ -66,6 +78,7 @@ export class Findings {
       this.byName.set(name, {
         finding: this.describe(name, witness),
         rank,
+        cause: causeOf(witness),
         routes: new Set([partnerOf(witness)]),
       });
     this.version += 1;
@@ -78,7 +91,7 @@ export class Findings {
       const sent = {
         host,
         method,
-        path: oneLine(path, textCharsMax),
+        path: oneLine(path, pathCharsMax),
         body: oneLine(body.toString("utf8", 0, 4 * bodyCharsMax), bodyCharsMax),
       };
       return { side, ...sent, origin: pair.origins[side], status, response: oneLine(response, bodyCharsMax) };
@@ -98,11 +111,17 @@ export class Findings {
         statuses,
         differences: hasData ? differences(anomaly.effect, effect, this.callees) : [],
       })),
-      steps: shownSteps(trial.steps, stale?.step),
+      steps: shownSteps(trial.steps, stale, anomaly.tables),
       remedy: remedyOf(anomaly, trial.steps, stale, stall > 0, this.callees),
       alsoWith: [],
+      otherNames: [],
     };
   }
+}
+
+function causeOf(witness: Witness): string {
+  const { stale } = witness;
+  return stale === undefined ? findingName(witness) : `${stale.step.shape}\n${stale.write.shape}`;
 }
 
 /** A race that needs a stall is less likely than one that does not. */
@@ -112,55 +131,4 @@ function rankOf({ anomaly, stall }: Witness): number {
 
 function partnerOf({ pair, stale }: Witness): string {
   return pair.recorded[otherSide[stale?.side ?? "A"]].route;
-}
-
-/** Leaves out the reads of tables that neither request writes, and transactions that have nothing else. */
-function shownSteps(steps: readonly Step[], stale: Step | undefined): RaceStep[] {
-  const own = steps.filter(({ by }) => by !== undefined);
-  const written = new Set(own.flatMap(({ writes, locks }) => [...writes, ...locks]));
-  const hasFailed = ({ event }: Step): boolean => event.kind === "statement" && event.end?.isError === true;
-  const relevant = own.filter(
-    (step) =>
-      step.control !== undefined || hasFailed(step) || touched(step).some((table) => written.has(table)),
-  );
-  const isEmptyTransaction = (step: Step): boolean => {
-    const ofSide = relevant.filter(({ by }) => by === step.by);
-    const at = ofSide.indexOf(step);
-    return step.control === "begin"
-      ? ofSide[at + 1]?.control !== undefined
-      : step.control !== undefined && ofSide[at - 1]?.control === "begin";
-  };
-  const shown = relevant.filter((step) => !isEmptyTransaction(step));
-  const start = Math.max(0, Math.min(shown.indexOf(stale as Step) - 5, shown.length - stepsMax));
-  return shown.slice(start, start + stepsMax).map((step) => ({
-    side: step.by as Side,
-    text: textOf(step),
-    result: resultText(step),
-    isStale: step === stale,
-  }));
-}
-
-function textOf({ event, kind }: Step): string {
-  if (event.kind === "http")
-    return oneLine(`${event.method} ${event.to}${event.path} ${event.body}`, textCharsMax);
-  const text = oneLine(kind === "redis" ? event.text : abridgedSql(event.text), textCharsMax);
-  return event.parameters.length === 0
-    ? text
-    : `${text} [${oneLine(event.parameters.join(", "), bodyCharsMax)}]`;
-}
-
-function resultText(step: Step): string {
-  const { event, control } = step;
-  const hasWaited = event.kind === "statement" && event.blockers !== undefined;
-  const isEvident =
-    control !== undefined && /^'?(begin|start transaction|commit|rollback|ok)'?$/i.test(resultOf(step) ?? "");
-  return `${hasWaited ? "waits for a lock, then " : ""}${isEvident ? "" : oneLine(resultOf(step) ?? "no result", bodyCharsMax)}`;
-}
-
-function oneLine(text: string, charsMax: number): string {
-  const line = text
-    .slice(0, 4 * charsMax)
-    .replace(/\s+/g, " ")
-    .trim();
-  return line.length > charsMax ? `${line.slice(0, charsMax)}…` : line;
 }

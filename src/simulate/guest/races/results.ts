@@ -52,6 +52,8 @@ export interface RaceFinding {
   readonly remedy: string;
   /** Further routes that show the same cause when they are paired with this one. */
   readonly alsoWith: readonly string[];
+  /** The names that it has in other routes, which send the same statements. `accept` takes any of its names. */
+  readonly otherNames: readonly string[];
 }
 
 export interface RaceResult {
@@ -75,4 +77,6 @@ export interface RaceResult {
   readonly masked: readonly string[];
   /** What the search could not cover. */
   readonly warnings: readonly string[];
+  /** Why the search could not go on. This fails the test, whatever it has found. */
+  readonly error?: string;
 }

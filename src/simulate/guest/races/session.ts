@@ -72,6 +72,7 @@ export class RaceSession {
       );
       sentVersion = search.findingsVersion;
     });
+    let stoppedBy: { error: string } | undefined;
     try {
       yield* sleep(run, startUpMicros);
       yield* data.open(supervisors, () => service.kill());
@@ -82,10 +83,8 @@ export class RaceSession {
       if (failure !== undefined) return run.fail(failure.kind, clientName, failure.message, failure.detail);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      search.warnings.push(
-        `The search has stopped, because it cannot read or restore the data: ${error.message}`,
-      );
+      stoppedBy = { error: `It cannot read or restore the data: ${error.message}` };
     }
-    run.returned = { value: secrets.masked(search.result), at: run.now };
+    run.returned = { value: secrets.masked({ ...search.result, ...stoppedBy }), at: run.now };
   }
 }

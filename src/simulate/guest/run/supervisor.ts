@@ -31,6 +31,8 @@ export class Supervisor {
   standInState: unknown;
   onStandInCall: ((call: StandInCall) => void) | undefined;
   isListening = false;
+  /** The latest process, which may have ended. */
+  guest: GuestProcess | undefined;
   private readonly run: RunState;
   private readonly plan: HostPlan;
   private host: Host | undefined;
@@ -82,7 +84,7 @@ export class Supervisor {
         const { host } = this;
         const spawn = (): void => {
           run.failing.delete(plan.name);
-          guest = run.spawn(host, clock, events);
+          guest = this.guest = run.spawn(host, clock, events);
           this.startProgram(guest);
         };
         if (run.now < this.startsAt) clock.at(clock.monotonic() + this.startsAt - run.now, spawn);

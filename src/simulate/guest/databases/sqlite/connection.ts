@@ -87,10 +87,9 @@ export class Connection implements FileOwner {
     return isOn !== 0;
   }
 
-  /** A connection to the same file, whose statements are not recorded. */
-  openAnother(): Connection {
+  /** A connection in the same instance of SQLite, whose statements are not recorded. */
+  openAnother(path: string): Connection {
     const { record: _, ...options } = this.options;
-    const path = this.location("main") ?? options.path;
     return new Connection(this.#vfs, { ...options, path, flags: openFlags.readWrite, busyTimeoutMs: 0 });
   }
 

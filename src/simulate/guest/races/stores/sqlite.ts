@@ -6,7 +6,8 @@ import type { Connection } from "../../databases/sqlite/connection.ts";
 import type { Guest } from "../../guest.ts";
 import type { Task } from "../task.ts";
 import { SqlFootprints } from "./sql-footprint.ts";
-import { type Changes, type Footprint, type Item, type Row, type Store, StoreError } from "./store.ts";
+import type { SqliteAccess } from "./sqlite-access.ts";
+import type { Changes, Footprint, Item, Row, Store } from "./store.ts";
 
 interface Table {
   readonly name: string;
@@ -39,18 +40,18 @@ export class SqliteStore implements Store<StoredRow> {
   /** By table, the rowids that a statement has written since `takeChanges`, even if it was rolled back. */
   private readonly touched = new Map<string, Set<number>>();
   private footprints = new SqlFootprints();
-  /** The latest connection of the service, and the store's own in the same process. */
-  private opened: { readonly guest: Guest; readonly connection: Connection; own?: Connection } | undefined;
+  private readonly access: SqliteAccess;
 
-  constructor(target: string, prefix: string, isInMemory: boolean) {
+  constructor(target: string, prefix: string, access: SqliteAccess) {
     this.target = target;
     this.prefix = prefix;
-    this.isInMemory = isInMemory;
+    this.access = access;
+    this.isInMemory = access.isInMemory;
   }
 
   /** Called for each connection that the service opens. */
   connected(guest: Guest, connection: Connection): void {
-    if (this.opened?.guest !== guest || this.isInMemory) this.opened = { guest, connection };
+    this.access.connected(guest, connection);
     const { engine, pointer } = connection;
     const onUpdate = engine.callback("v(iiiij)", (_, _operation, _schema, table, id) => {
       const name = engine.text(table);
@@ -61,7 +62,7 @@ export class SqliteStore implements Store<StoredRow> {
   }
 
   *watch(): Task {
-    this.use((connection) => {
+    this.access.use((connection) => {
       const listed = select(connection, "select name, type, wr from pragma_table_list where schema = 'main'");
       const names = new Map<string, string[]>();
       for (const [name, type, hasNoRowid] of listed as [string, string, bigint][]) {
@@ -93,7 +94,7 @@ export class SqliteStore implements Store<StoredRow> {
       added.push(this.rowOf(table, key, literals));
       table.known.set(key, literals);
     };
-    this.use((connection) => {
+    this.access.use((connection) => {
       for (const table of this.tables.values()) {
         const keys = [...(this.touched.get(table.name) ?? [])].map(String);
         const rows = keys.length === 0 ? undefined : readRows(connection, table, `${rowid} in (${keys})`);
@@ -123,7 +124,7 @@ export class SqliteStore implements Store<StoredRow> {
       ...added.filter((row) => isLast(row) === last).map(insertion),
     ]);
     if (statements.length === 0) return;
-    this.use((connection) => withoutSideEffects(connection, `begin; ${statements.join(";")}; commit`));
+    this.access.use((connection) => withoutSideEffects(connection, `begin; ${statements.join(";")}; commit`));
     for (const { table, key } of removed) table.known.delete(key);
     for (const { table, key, literals } of added) table.known.set(key, literals);
     this.touched.clear();
@@ -141,26 +142,6 @@ export class SqliteStore implements Store<StoredRow> {
       return table.isInternal ? [] : [{ table: this.prefix + table.name, cells, reusedId }];
     };
     return { id: `${table.name} ${key} ${literals}`, table, key, literals, rows };
-  }
-
-  /**
-   * SQLite runs inside the service's process. A file gets a connection of its own there, because only then do the
-   * service's connections notice that their caches are out of date.
-   */
-  private use(act: (connection: Connection) => void): void {
-    const { opened } = this;
-    if (opened === undefined || !opened.guest.alive)
-      throw new StoreError(`the service has not opened ${this.target} again after its restart`);
-    let failure: unknown;
-    opened.guest.turn(() => {
-      try {
-        opened.own ??= this.isInMemory ? opened.connection : opened.connection.openAnother();
-        if (opened.own.isOpen) act(opened.own);
-      } catch (error) {
-        failure = error;
-      }
-    });
-    if (failure !== undefined) throw new StoreError(`${this.target}: ${(failure as Error).message}`);
   }
 }
 
