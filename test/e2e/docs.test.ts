@@ -73,6 +73,8 @@ const runElsewhere = [
   "docs/SIMULATE-DATABASES.md", // the tests of each database in test/simulate
   "docs/TUTORIAL.md", // test/simulate/tutorial.test.ts
   "docs/TUTORIAL-POSTGRES.md", // test/databases/postgres-tutorial.test.ts
+  "docs/RACES.md", // test/databases/races-tutorial.test.ts
+  "docs/RACES-COMMAND.md", // test/simulate/races-command.test.ts
   "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 

@@ -1,0 +1,83 @@
+// Routes on SQLite, Redis and memory. The database file is opened by the first request that needs it.
+import { createServer } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import Database from "better-sqlite3";
+import { Redis } from "ioredis";
+
+let opened;
+function sqlite() {
+  opened ??= new Database("app.db").exec(`pragma journal_mode = wal;
+    create table if not exists users (id integer primary key, name text, token text);
+    create table if not exists tickets (number int)`);
+  return opened;
+}
+let connected;
+const redis = () => (connected ??= new Redis({ host: "cache" }));
+const sessions = new Set();
+let [lastTicket, isBusy, pending] = [0, false];
+
+async function increment(key) {
+  await redis().set(key, Number(await redis().get(key)) + 1);
+}
+
+const routes = {
+  open: () => void sqlite(),
+  async signup(name, request) {
+    if (sqlite().prepare("select id from users where name = ?").get(name)) return 409;
+    await sleep(20);
+    sqlite()
+      .prepare("insert into users (name, token) values (?, ?)")
+      .run(name, request.headers.authorization ?? null);
+  },
+  "signup-at-once"(name) {
+    if (sqlite().prepare("select id from users where name = ?").get(name)) return 409;
+    sqlite().prepare("insert into users (name) values (?)").run(name);
+  },
+  // The number comes from memory, and reaches the response's status.
+  async ticket() {
+    sqlite().prepare("select count(*) from tickets").get();
+    await sleep(20);
+    if (++lastTicket > 2) return 429;
+    sqlite().prepare("insert into tickets values (1)").run();
+  },
+  like: () => increment("likes"),
+  upvote: () => increment("likes"),
+  async "like-atomically"() {
+    await redis().get("likes");
+    await redis().incr("likes");
+  },
+  // This lock protects one instance only.
+  async "like-locked"() {
+    while (isBusy) await sleep(1);
+    isBusy = true;
+    await increment("likes");
+    isBusy = false;
+  },
+  // The second of two requests finds the variable cleared.
+  async flush() {
+    pending = { count: 1 };
+    await redis().incr("flushes");
+    await redis().incr("flushes");
+    await redis().incrby("flushed", pending.count);
+    pending = undefined;
+  },
+  async order(id) {
+    if ((await redis().sadd("orders", id)) === 1) await redis().rpush("shipments", id);
+  },
+  async "order-atomically"(id) {
+    const script =
+      "if redis.call('sadd', KEYS[1], ARGV[1]) == 1 then redis.call('rpush', KEYS[2], ARGV[1]) end";
+    await redis().eval(script, 2, "orders", "shipments", id);
+  },
+  login: (name) => void sessions.add(name),
+  // It works once for each login, which no restore and no restart repeats.
+  async redeem(name) {
+    if (!sessions.delete(name)) return 401;
+    await increment("redeemed");
+  },
+};
+
+createServer(async (request, response) => {
+  const [, route, argument] = request.url.split("/");
+  response.writeHead((await routes[route](argument, request)) ?? 200).end();
+}).listen(80);
