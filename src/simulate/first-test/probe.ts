@@ -100,7 +100,10 @@ export async function survey(given: Service, settings: SurveyOptions): Promise<S
   const alias = { ...scan.alias, ...settings.alias };
   let databases = chooseDatabases(scan, configuredVariables(given, root), { root, schema });
   // An installed application often imports Redis for an optional cache, which a variable would have to enable.
-  if (given.entry.split(path.sep).includes("node_modules") && databases.some(({ isConfigured }) => isConfigured))
+  if (
+    given.entry.split(path.sep).includes("node_modules") &&
+    databases.some(({ isConfigured }) => isConfigured)
+  )
     databases = databases.filter(({ builtIn, isConfigured }) => isConfigured || builtIn !== "redis");
   const provided = databases.flatMap(({ servers }) => servers);
   const obstacles = scan.obstacles.filter(

@@ -113,10 +113,10 @@ export class Recorder {
     secrets.learn(request.headers, `${path} ${request.body.toString()}`);
     yield* log.settle(recordingQuiet);
     secrets.learn(response.headers, response.body.toString());
-    const changed = tablesOf(changedRows(base, yield* data.capture()));
     // A service may open its database, or create its tables, when it gets its first request.
     if (data.hasNewFiles || log.steps.some(({ shape }) => /\bcreate (\w+ )?table\b/i.test(shape)))
       yield* data.watch();
+    const changed = tablesOf(changedRows(base, yield* data.capture()));
     const later = log.steps.filter(({ by, event }) => by !== undefined && event.at >= respondedAt);
     const pauses = later.map(({ event }, i) => event.at - (later[i - 1]?.event.at ?? respondedAt));
     const quiet = quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);

@@ -143,7 +143,9 @@ export class Search {
   }
 
   private *retryWithRestarts(reasons: Map<Job, string>): Task {
-    if (this.open.size === 0 || this.isOver || !(yield* this.recordAgain(this.script.length))) return;
+    if (this.open.size === 0 || this.isOver) return;
+    // Tables that the script has created remain, which may keep it from running again. Its first recording is still valid.
+    if (!(yield* this.recordAgain(this.script.length))) this.use(this.script);
     const hopeless = new Map<number, string>();
     for (const job of this.open) {
       if (this.isOver) return;
@@ -170,9 +172,13 @@ export class Search {
     const isAlike = ({ index, request, status }: Recorded): boolean =>
       request.method === this.script[index]?.request.method && status === this.script[index].status;
     if (!Array.isArray(recording) || recording.length < count || !recording.every(isAlike)) return false;
+    this.use(recording);
+    return true;
+  }
+
+  private use(recording: readonly Recorded[]): void {
     this.recording = recording;
     this.caches = new Caches(recording);
-    return true;
   }
 
   /** @returns false if the job stays open. */

@@ -50,13 +50,19 @@ const install = `create schema quorumlog_races;
     return null;
   end $$;
 
-  create function quorumlog_races.watch() returns void language plpgsql as $$ declare relation regclass; begin
+  -- The rows of a table that a request has added to a schema are that request's. Those of the first tables are fixtures.
+  create function quorumlog_races.watch() returns void ${fixedSettings} language plpgsql as $$
+  declare relation regclass; has_schema bool := exists (select from pg_trigger where tgname = 'quorumlog_races'); begin
     for relation in select c.oid from ${userRelations} and c.relkind = 'r'
       and not exists (select from pg_trigger where tgrelid = c.oid and tgname = 'quorumlog_races') order by c.oid loop
       execute format('create trigger quorumlog_races after insert or update or delete on %s
         for each row execute function quorumlog_races.record()', relation);
       execute format('create trigger quorumlog_races_truncate before truncate on %s
         execute function quorumlog_races.record()', relation);
+      if has_schema then
+        execute format('insert into quorumlog_races.journal select %s, true, (t.*)::text, to_jsonb(t.*) from only %s t',
+          relation::oid, relation);
+      end if;
     end loop;
     insert into quorumlog_races.sequences select seqrelid, pg_sequence_last_value(seqrelid), seqstart
       from pg_sequence where seqincrement > 0 on conflict do nothing;
