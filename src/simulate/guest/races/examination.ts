@@ -6,7 +6,7 @@ import { tablesOf } from "./data.ts";
 import type { Exclusion } from "./effects.ts";
 import { type Findings, findingName, type Witness } from "./findings.ts";
 import { type Anomaly, Judge } from "./judge.ts";
-import { commitOf, nameOf, type Point, pointsOf, relevantSteps, type Trace } from "./points.ts";
+import { commitOf, likeliestPoints, nameOf, type Point, pointsOf, relevantSteps, type Trace } from "./points.ts";
 import { otherSide, type Pair, Runner, type SerialRun, type Trial } from "./runner.ts";
 import { isSuccess } from "./service.ts";
 import type { Side, Step } from "./steps.ts";
@@ -46,6 +46,8 @@ const leaseMsMax = 600_000;
 
 export class Examination {
   readonly serial: SerialRun[] = [];
+  /** Whether `interleave` has left points for a second examination. */
+  hasMorePoints = false;
   private readonly context: Context;
   private readonly pair: Pair;
   private readonly ledger: Ledger;
@@ -62,7 +64,8 @@ export class Examination {
     this.orders = pair.isDouble ? ["A"] : [anchor, otherSide[anchor]];
   }
 
-  *interleave(): Task<Verdict> {
+  /** @param which the likeliest points come first, so that one long request does not use up the budget. */
+  *interleave(which: "likeliest" | "others"): Task<Verdict> {
     const reason = yield* this.runOrders();
     if (reason !== undefined) return { type: "unrepeatable", reason };
     const succeeds = (side: Side): boolean =>
@@ -72,11 +75,15 @@ export class Examination {
       const others = this.serial.flatMap((run) =>
         this.pair.isDouble ? [run.traces.A, run.traces.B] : [run.traces[otherSide[first]]],
       );
-      for (const point of pointsOf(
+      const own = this.relevant(traces[first]);
+      const points = pointsOf(
         first,
-        this.relevant(traces[first]),
+        own,
         others.map((trace) => this.relevant(trace)),
-      )) {
+      );
+      const likeliest = likeliestPoints(points, own.steps);
+      this.hasMorePoints ||= which === "likeliest" && likeliest.length < points.length;
+      for (const point of which === "likeliest" ? likeliest : points.filter((one) => !likeliest.includes(one))) {
         const trial = yield* this.tryPoint(point, 0);
         // A key that the request sets with a time to live, and deletes before it responds, is a lock.
         const leases =

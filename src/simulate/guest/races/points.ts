@@ -30,6 +30,7 @@ export type Point = { readonly side: Side; readonly after: StepName } & (
 /** A loop repeats a statement, and its later turns show nothing new. */
 const occurrencesMax = 3;
 const offsetsMax = 3;
+const likeliestMax = 4;
 
 /** @param hidden the tables that its requests change without naming them, through triggers, cascades or functions. */
 export function relevantSteps({ steps }: Trace, hidden: readonly string[]): Step[] {
@@ -82,6 +83,20 @@ export function pointsOf(
       .slice(0, offsetsMax)
       .map((time) => ({ ...at, holds: "nothing", offset: Math.round(middle - time) }));
   });
+}
+
+/**
+ * The few points that most often show a race. Before a write, a request has the most reads that can be stale, and
+ * before its first ones it holds the fewest locks.
+ */
+export function likeliestPoints(points: readonly Point[], steps: readonly Step[]): Point[] {
+  if (points.length <= 2 * likeliestMax) return [...points];
+  const precedesWrite = ({ after }: Point): boolean => {
+    const step = steps.filter(({ shape }) => shape === after.shape)[after.nth] as Step;
+    return (steps[steps.indexOf(step) + 1]?.writes.length ?? 0) > 0;
+  };
+  const likeliest = points.filter(precedesWrite).slice(0, likeliestMax - 1);
+  return points.filter((point) => likeliest.includes(point) || point === points.at(-1));
 }
 
 /** The commit that makes a step visible, or the step itself. */

@@ -15,8 +15,8 @@ import { isSuccess } from "./service.ts";
 import { quietMin } from "./steps.ts";
 import type { Task } from "./task.ts";
 
-/** A pair, or with `isCrash` one request and its retry. */
-type Job = PairPlan & { readonly isCrash?: boolean };
+/** A pair, or with `isCrash` one request and its retry. With `isRest`, the less likely points of a pair that is counted. */
+type Job = PairPlan & { readonly isCrash?: boolean; readonly isRest?: boolean };
 
 /** A limit that is further away than this is not reached. */
 const repeatsMax = 10;
@@ -187,7 +187,7 @@ export class Search {
     if (verdict.type === "unrepeatable") reasons.set(job, verdict.reason);
     else {
       this.open.delete(job);
-      this[verdict.type] += 1;
+      if (!job.isRest) this[verdict.type] += 1;
     }
     this.onProgress();
     return verdict.type !== "unrepeatable";
@@ -222,7 +222,9 @@ export class Search {
       };
     }
     const examination = new Examination(this.context, pair, job.from === job.a ? "A" : "B", this.ledger);
-    const verdict = yield* job.isCrash ? examination.crash() : examination.interleave();
+    const verdict = yield* job.isCrash ? examination.crash() : examination.interleave(job.isRest ? "others" : "likeliest");
+    if (verdict.type === "unrepeatable" || job.isRest) return verdict;
+    if (examination.hasMorePoints) this.open.add({ ...job, isRest: true });
     // B may need what the script did before it. From that state, A is a repetition.
     const early = examination.serial.find(({ first }) => first === "B");
     const shapesOf = (steps: Recorded["steps"]): string =>
@@ -231,7 +233,7 @@ export class Search {
       early &&
       (!isSuccess(early.answers.B.status) ||
         shapesOf(early.traces.B.steps) !== shapesOf(pair.recorded.B.steps));
-    if (verdict.type !== "unrepeatable" && job.from !== job.b && isPremature)
+    if (job.from !== job.b && isPremature)
       this.enqueue({ ...job, from: job.b });
     return verdict;
   }
