@@ -32,7 +32,7 @@ export function racesPage(name: string, summary: RaceSummary, origin: Pick<RaceO
   const verdict = failureOf(summary) === undefined ? '<b class="good">Passed.</b>' : "<b>Failed.</b>";
   return htmlDocument(
     `${name}: races`,
-    `${style}<h1>${verdict} ${text(headline(summary).replace(/: ".*/s, "."))}</h1>
+    `${style}<h1>${verdict} ${text(headline(summary))}</h1>
 ${coverage(summary)
   .map((line) => `<p class="soft">${text(line)}</p>`)
   .join("\n")}

@@ -25,8 +25,7 @@ export function isNote({ kind }: RaceFinding): boolean {
 /** Why the search fails a test. Undefined if it passes. */
 export function failureOf({ findings, trials, requests, pairs, error }: RaceSummary): string | undefined {
   const races = findings.filter((finding) => !isNote(finding));
-  if (races.length > 0)
-    return `Found ${count(races.length, "race")}: ${quoted(races.map(({ name }) => name))}.`;
+  if (races.length > 0) return `Found ${count(races.length, "race")}.`;
   if (error !== undefined) return "The search has stopped before it was complete.";
   if (trials > 0 && pairs.tried > 0) return undefined;
   if (requests === 0)
@@ -59,7 +58,10 @@ export function racesText(
 ): string {
   const { findings, page } = summary;
   const paragraphs = [
-    wrappedNames("", headline(summary)),
+    [
+      ...wrapped("", headline(summary), lineChars),
+      ...(findings.length > 1 ? findings.map((finding) => `  ${titleOf(finding)}`) : []),
+    ],
     ...findings.flatMap((finding) =>
       findingText(isNote(finding) && finding.name !== only ? { ...finding, steps: [] } : finding, origin),
     ),
@@ -117,7 +119,7 @@ export function requestLines({ requests: [a, b], kind }: RaceFinding): string[] 
 /** What happened, and what would have been right. Lines that belong to the one before them are indented. */
 export function outcomeLines({ requests, condition, expected, kind }: RaceFinding): string[] {
   const statusText = (statuses: readonly number[]): string =>
-    statuses.map((status) => status || "nothing").join(" and ");
+    statuses.map((status) => status || "(no response)").join(" and ");
   const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
   const statuses = requests.map(({ status }) => status);
   const happened =

@@ -45,6 +45,9 @@ export function staleReadOf(
   return candidates.sort((a, b) => a.score - b.score).at(-1);
 }
 
+const serialize =
+  "Run both requests in SERIALIZABLE transactions and retry on error 40001, or first lock a row that both use with SELECT … FOR UPDATE.";
+
 export function remedyOf(
   anomaly: Anomaly,
   steps: readonly Step[],
@@ -56,12 +59,13 @@ export function remedyOf(
   const hasCalls = anomaly.tables.some((table) =>
     callees.some((host) => table === host || table === `${host} state`),
   );
+  const writing = steps.filter(({ by, writes }) => by !== undefined && writes.length > 0);
+  const isRedis = writing.every(({ kind }) => kind === "redis");
+  const together = `Put the writes of a request into one ${isRedis ? "MULTI block or Lua script" : "transaction"}.`;
   if (anomaly.kind === "crash")
-    return new Set(
-      steps.filter(({ by, writes }) => by !== undefined && writes.length > 0).map(({ event }) => event.to),
-    ).size > 1
-      ? "Record the intent in the same transaction as the data, and let a worker carry it out with an idempotency key (an outbox)."
-      : "Put these writes into one transaction.";
+    return new Set(writing.map(({ event }) => event.to)).size > 1
+      ? "Record the intent in the same transaction as the data, and let a worker act on it with an idempotency key (an outbox)."
+      : together;
   if (failedWith(/^ERROR 40P01/))
     return "Lock rows in the same order in every transaction, such as by id, or retry after a deadlock.";
   if (anomaly.kind !== "data" && failedWith(/^ERROR 23505|^SQLITE_CONSTRAINT_(UNIQUE|PRIMARYKEY)/))
@@ -70,8 +74,13 @@ export function remedyOf(
     return "A lock can expire while its holder runs. Make the write itself conditional on what was read, or use a lock of the database.";
   if (anomaly.tables.some((table) => table.startsWith("a later ")))
     return "The cache was filled with a value from before the write. Put a version into the key, or fill it under the writer's lock.";
-  if (stale === undefined)
-    return anomaly.kind === "data" ? "Put the writes of each request into one transaction." : "";
+  if (stale === undefined) {
+    // A transaction does not lock the rows that another one has yet to insert.
+    const needsLock = writing.some(
+      (step) => step.shape.startsWith("insert ") || commitOf(step, steps) !== step,
+    );
+    return anomaly.kind !== "data" ? "" : needsLock && !isRedis ? serialize : together;
+  }
   const { step, side, table } = stale;
   const write = stale.write.writes.includes(table) ? stale.write : undefined;
   if (hasCalls)
@@ -99,5 +108,5 @@ export function remedyOf(
     return `Add a unique index on the columns of ${table} that the read checks, and handle the conflict.`;
   return step.kind === "sqlite"
     ? "Do the read and the write in one transaction, with no await between them."
-    : "Run both requests in SERIALIZABLE transactions and retry on error 40001, or first lock a row that both use with SELECT … FOR UPDATE.";
+    : serialize;
 }

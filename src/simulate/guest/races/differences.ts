@@ -19,16 +19,20 @@ export function differences(actual: Effect, expected: Effect, callees: readonly 
   const lines = present.map((row) => {
     const twin = takeSimilar(row, absent);
     if (twin === undefined)
-      return `${row.table} ${callees.includes(row.table) ? "gets an extra call" : "has an extra row"}: ${summary(row.cells)}`;
+      return `${row.table} ${callees.includes(row.table) ? "gets an extra call" : "has an extra row"}: ${summary(row, [...actual, ...expected])}`;
     const [has, lacks] = [unique(row, twin), unique(twin, row)];
     const [key] = row.cells.filter(
       (cell) => /^(id|key)$/.test(cell[0]) && !has.includes(cell) && !uninformative.has(cell[1]),
     );
     const subject = key === undefined ? row.table : `${row.table} (${shown([key])})`;
+    if (has.length === 0) return `${subject} lacks ${shown(lacks)}`;
+    if (lacks.length === 0) return `${subject} also has ${shown(has)}`;
     return `${subject} ${row.table.startsWith("a later ") ? "answers" : "has"} ${shown(has)} instead of ${shown(lacks)}`;
   });
-  for (const { table, cells } of absent)
-    lines.push(`${table} ${callees.includes(table) ? "misses a call" : "lacks a row"}: ${summary(cells)}`);
+  for (const row of absent)
+    lines.push(
+      `${row.table} ${callees.includes(row.table) ? "misses a call" : "lacks a row"}: ${summary(row, [...actual, ...expected])}`,
+    );
   const counted = [...new Set(lines)].map((line) => {
     const times = lines.filter((other) => other === line).length;
     return times === 1 ? line : `${line} (${times} times)`;
@@ -59,9 +63,15 @@ function unique(row: MaskedRow, other: MaskedRow): Cell[] {
   });
 }
 
-function summary(cells: readonly Cell[]): string {
+/** The cells that distinguish it from the other changed rows of its table come first. */
+function summary({ table, cells }: MaskedRow, changed: Effect): string {
+  const others = changed.filter((other) => other.table === table).slice(0, rowsMax);
+  const counts = new Map<string, number>();
+  for (const cell of others.flatMap((other) => other.cells))
+    counts.set(`${cell}`, (counts.get(`${cell}`) ?? 0) + 1);
   const informative = cells.filter(([, value]) => !uninformative.has(value));
-  return shown(informative.length > 0 ? informative : cells);
+  const byRarity = informative.sort((a, b) => (counts.get(`${a}`) ?? 0) - (counts.get(`${b}`) ?? 0));
+  return shown(byRarity.length > 0 ? byRarity : cells);
 }
 
 function shown(cells: readonly Cell[]): string {
