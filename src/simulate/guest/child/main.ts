@@ -4,6 +4,7 @@ import { inspect } from "node:util";
 import { DatabaseSetupError, queryDatabase } from "../databases/database.ts";
 import { haveModulesChanged } from "../modules/changes.ts";
 import type { ChildMessage, ChildRequest, Query } from "../protocol.ts";
+import { sendNow } from "./send-now.ts";
 import { Watchdog } from "./watchdog.ts";
 
 // `require` reads these hundreds of modules without the thread pool, which takes a fifth less time.
@@ -26,7 +27,7 @@ async function run({ request, turnMsMax }: ChildRequest): Promise<void> {
     const outcome = await runPlan(
       request,
       (host, at) => watchdog.onTurn(host, at),
-      (progress) => send({ type: "progress", progress }),
+      (progress) => sendNow({ type: "progress", progress } satisfies ChildMessage),
     );
     send({ type: "outcome", outcome });
   } catch (error) {
