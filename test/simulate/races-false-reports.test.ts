@@ -1,7 +1,11 @@
+import { fork } from "node:child_process";
+import { once } from "node:events";
 import * as path from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect } from "chai";
 import { postgres } from "quorumlog/simulate";
 import { survey } from "#simulate/first-test/probe";
+import { projectRoot } from "../support/sources.ts";
 import { needsPostgres, withPostgres } from "./support/postgres.ts";
 import { inProject } from "./support/project.ts";
 import { namesOf, posting, search } from "./support/races.ts";
@@ -12,7 +16,9 @@ describe("findRaces on the habits of real applications", () => {
   const schema = `create table accounts (id int primary key, balance int);
 insert into accounts values (1, 100), (2, 100);
 create table logins (sid text, claimed bool);
-create table gifts (wrapped bool);`;
+create table gifts (wrapped bool);
+create table carts as select 0 as items, null::int as channel;
+create table visits as select now() as expires;`;
   const service = {
     hosts: { app: "races/applications.js", db: postgres({ schema }) },
     env: { DATABASE_URL: "postgres://app@db/app" },
@@ -28,6 +34,36 @@ create table gifts (wrapped bool);`;
     expect(namesOf(summary), summary.report).to.deep.equal(["crash POST /transfer: crash"]);
   });
 
+  it("does not pair requests that only extend their session", async () => {
+    const summary = await search({
+      ...service,
+      env: { ...service.env, RENEWS: "1" },
+      async client() {
+        for (const name of ["a", "b", "c"]) await fetch(`http://app/page?${name}`);
+        await fetch("http://app/transfer", { method: "POST" });
+      },
+    });
+    expect([summary.findings, summary.pairs.tried], summary.report).to.deep.equal([[], 1]);
+  });
+
+  it("tries a long request at its likeliest points first, and at the others later", async () => {
+    const first = await search({ ...service, ...posting("/long"), only: "POST /long: accounts" });
+    const all = await search({ ...service, ...posting("/long") });
+    expect(namesOf(first)).to.deep.equal(["data POST /long: accounts"]);
+    expect([first.trials < 5, all.trials >= 13, all.pairs.tried]).to.deep.equal([true, true, 1]);
+  });
+
+  it("takes a GraphQL response with nothing but errors for a failure", async () => {
+    const summary = await search({ ...service, ...posting("/graphql", "/graphql?back") });
+    expect(namesOf(summary), summary.report).to.deep.equal(["error POST /graphql: error"]);
+  });
+
+  it("masks a column that a cache in memory leaves null in some runs", async () => {
+    const summary = await search({ ...service, ...posting("/shop") });
+    expect([summary.findings, summary.masked], summary.report).to.deep.equal([[], ["carts.channel"]]);
+    expect(summary.pairs).to.deep.include({ tried: 1, notJudged: [] });
+  });
+
   it("masks the id in a signed cookie, and no boolean", async () => {
     const { report } = await search({
       ...service,
@@ -37,6 +73,22 @@ create table gifts (wrapped bool);`;
       },
     });
     expect(report).to.include("wrapped=true").and.not.include("5e551041");
+  });
+});
+
+describe("the progress of a search", () => {
+  const sender = pathToFileURL(path.join(projectRoot, "dist/simulate/guest/child/send-now.js"));
+  inProject({
+    "busy.mjs": `import { sendNow } from "${sender}";
+sendNow({ text: "x".repeat(2 ** 22) });
+Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000);`,
+  });
+
+  it("arrives while the search runs, even if it does not fit into the pipe", async () => {
+    const child = fork("busy.mjs", { execArgv: [], timeout: 15_000 });
+    const [message] = await Promise.race([once(child, "message"), once(child, "exit")]);
+    child.kill();
+    expect(message?.text.length).to.equal(2 ** 22);
   });
 });
 

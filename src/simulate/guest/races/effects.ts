@@ -116,7 +116,10 @@ export class Masks {
       const column = `${row.table}.${path}`;
       if (this.isExcluded(row.table, path)) return [];
       if (/(^|[\W_])id$|I[dD]$/.test(path) && this.reusedIds.has(value)) return [[path, generated]];
-      if (value === "null" || !this.varying.has(column)) return [[path, value]];
+      if (!this.varying.has(column)) return [[path, value]];
+      // A cache in memory may decide whether a column is filled. Otherwise a null is never a generated value.
+      if (this.inconstant.has(`${column} null`)) return [[path, generated]];
+      if (value === "null") return [[path, value]];
       if (timeLike.test(value)) return [[path, someTime]];
       const key = `${column} ${value}`;
       return [[path, this.constant.has(key) && !this.inconstant.has(key) ? value : generated]];
@@ -170,6 +173,18 @@ export class Masks {
 
 function increment(numbers: number[], index: number): void {
   numbers[index] = (numbers[index] ?? 0) + 1;
+}
+
+/** The tables whose changed rows differ only in times that were already set. */
+export function tablesWithNewTimesOnly({ removed, added }: Changes<Row>): Set<string> {
+  const timeless = (rows: readonly Row[], table: string): string =>
+    rows
+      .filter((row) => row.table === table)
+      .map((row) => `${cellsOf(row).map(([path, value]) => [path, timeLike.test(value) ? someTime : value])}`)
+      .sort()
+      .join("\n");
+  const tables = [...new Set(removed.map(({ table }) => table))];
+  return new Set(tables.filter((table) => timeless(removed, table) === timeless(added, table)));
 }
 
 export function areSame(one: Effect, other: Effect): boolean {

@@ -6,7 +6,15 @@ import { tablesOf } from "./data.ts";
 import type { Exclusion } from "./effects.ts";
 import { type Findings, findingName, type Witness } from "./findings.ts";
 import { type Anomaly, Judge } from "./judge.ts";
-import { commitOf, likeliestPoints, nameOf, type Point, pointsOf, relevantSteps, type Trace } from "./points.ts";
+import {
+  commitOf,
+  likeliestPoints,
+  nameOf,
+  type Point,
+  pointsOf,
+  relevantSteps,
+  type Trace,
+} from "./points.ts";
 import { otherSide, type Pair, Runner, type SerialRun, type Trial } from "./runner.ts";
 import { isSuccess } from "./service.ts";
 import type { Side, Step } from "./steps.ts";
@@ -83,7 +91,9 @@ export class Examination {
       );
       const likeliest = likeliestPoints(points, own.steps);
       this.hasMorePoints ||= which === "likeliest" && likeliest.length < points.length;
-      for (const point of which === "likeliest" ? likeliest : points.filter((one) => !likeliest.includes(one))) {
+      for (const point of which === "likeliest"
+        ? likeliest
+        : points.filter((one) => !likeliest.includes(one))) {
         const trial = yield* this.tryPoint(point, 0);
         // A key that the request sets with a time to live, and deletes before it responds, is a lock.
         const leases =
@@ -132,7 +142,10 @@ export class Examination {
     const hidden = [...new Set(changed)].filter(
       (table) => !named.has(table) && !this.ledger.isExcluded(table),
     );
-    return { ...trace, steps: relevantSteps(trace, hidden) };
+    const isRenewal = ({ writes }: Step): boolean =>
+      writes.length > 0 && writes.every((table) => this.pair.renewed.includes(table));
+    const steps = trace.steps.filter((step) => !isRenewal(step));
+    return { ...trace, steps: relevantSteps({ ...trace, steps }, hidden) };
   }
 
   private tryPoint(point: Point, stall: Micros): Task<Trial | undefined> {
@@ -230,7 +243,10 @@ export class Examination {
   }
 
   private judge(repeats: readonly Trial[], omitsExpiring: boolean): Judge {
-    return new Judge(this.serial, repeats, this.pair.isDouble, this.ledger.isExcluded, omitsExpiring);
+    const { isDouble, recorded, base } = this.pair;
+    const anchor = recorded[this.orders[0] as Side];
+    const changes = anchor.base === base ? anchor.changes : undefined;
+    return new Judge(this.serial, repeats, isDouble, this.ledger.isExcluded, changes, omitsExpiring);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Compares the outcome of a trial with those of the serial runs. */
 import { areSame, type Effect, type Exclusion, Masks, without } from "./effects.ts";
+import { statusMeantBy } from "./graphql.ts";
 import type { RaceFinding } from "./results.ts";
 import type { Outcome, SerialRun } from "./runner.ts";
 import { isSuccess } from "./service.ts";
@@ -32,6 +33,8 @@ export class Judge {
   /**
    * @param serial at least two runs of each order.
    * @param repeats runs of one trial. What differs between them is masked too.
+   * @param recorded what the first request of the first run changed in the script, if that began with the same data.
+   * Only the service's memory differed then.
    * @param omitsExpiring for a trial during which Redis keys may have expired.
    */
   constructor(
@@ -39,14 +42,17 @@ export class Judge {
     repeats: readonly Outcome[],
     isDouble: boolean,
     isExcluded: Exclusion,
-    omitsExpiring = false,
+    recorded: Changes<Row> | undefined,
+    omitsExpiring: boolean,
   ) {
     this.serial = serial;
     this.isDouble = isDouble;
     this.omitsExpiring = omitsExpiring;
     const orders = sides.map((side) => serial.filter(({ first }) => first === side));
     const groups = [...orders, repeats].map((runs) => runs.map(observed));
-    this.masks = new Masks([...groups, ...orders.map((runs) => runs.map(({ alone }) => alone))], isExcluded);
+    const alones = orders.map((runs) => runs.map(({ alone }) => alone));
+    const replayed = recorded && serial[0] ? [[recorded, serial[0].alone]] : [];
+    this.masks = new Masks([...groups, ...alones, ...replayed], isExcluded);
   }
 
   /** Why equal serial runs differ. Undefined if they do not. */
@@ -86,7 +92,7 @@ export class Judge {
     });
     if (trial.exits.length > 0 && serial.every(({ exits }) => exits.length === 0)) return anomaly("exit");
     if (serial.some((run) => this.areEqual(run, trial))) return undefined;
-    const hasError = sides.some((side) => isError(trial.answers[side].status));
+    const hasError = sides.some((side) => isError(statusMeantBy(trial.answers[side])));
     if (this.isRefusal(trial)) {
       // The database has asked the client to try again, which is how a stricter isolation level works.
       const isRetryable = trial.steps.some((step) => /^ERROR 40001/.test(resultOf(step) ?? ""));
@@ -108,7 +114,7 @@ export class Judge {
         effect: this.effectOf(run, run.changes),
       },
     ];
-    const isRefused = effect.length === 0 && !isSuccess(trial.answers.B.status);
+    const isRefused = effect.length === 0 && !isSuccess(statusMeantBy(trial.answers.B));
     if (isRefused || expected.some((one) => areSame(one.effect, effect))) return undefined;
     return { kind: "crash", effect, expected, tables: nearestDifference(effect, expected) };
   }
@@ -117,10 +123,12 @@ export class Judge {
   private isRefusal(trial: Outcome): boolean {
     const lasting = (changes: Changes<Row>): Effect =>
       this.masks.effectOf(changes).filter(({ expires }) => !expires);
-    const survivors = sides.filter((side) => isSuccess(trial.answers[side].status));
+    const survivors = sides.filter((side) => isSuccess(statusMeantBy(trial.answers[side])));
     const explains = ({ first, alone, answers }: SerialRun): boolean =>
       areSame(lasting(alone), lasting(trial.changes)) &&
-      survivors.every((side: Side) => (this.isDouble || side === first) && isSuccess(answers[first].status));
+      survivors.every(
+        (side: Side) => (this.isDouble || side === first) && isSuccess(statusMeantBy(answers[first])),
+      );
     if (survivors.length === 0 && lasting(trial.changes).length === 0) return true;
     return survivors.length === 1 && this.serial.some(explains);
   }
@@ -131,7 +139,9 @@ export class Judge {
 
   /** All successes count as equal: 202 may only mean that the other request is still running. */
   private statusesOf({ answers }: Outcome): string {
-    const statuses = sides.map((side) => (isSuccess(answers[side].status) ? 200 : answers[side].status));
+    const statuses = sides
+      .map((side) => statusMeantBy(answers[side]))
+      .map((status) => (isSuccess(status) ? 200 : status));
     return `${this.isDouble ? statuses.sort() : statuses}`;
   }
 }

@@ -4,6 +4,8 @@ import type { HttpRequest } from "./http-message.ts";
 /** Whether a part of a path or a key looks like an id, not like a word. */
 export function isId(text: string): boolean {
   if (/^\d+$/.test(text)) return true;
+  // Such as addressLine1.
+  if (/^[a-z]{3,}([A-Z][a-z]{2,})+\d$/.test(text)) return false;
   return (text.length >= 8 && /\d/.test(text)) || (text.length >= 16 && /[A-Z].*[A-Z].*[A-Z]/.test(text));
 }
 

@@ -1,6 +1,7 @@
 /** Chooses the pairs of requests to try, the most promising first. */
 import type { Headers } from "./http-message.ts";
 import type { Recorded } from "./recorder.ts";
+import { renewedTables } from "./renewals.ts";
 import { credentialHeader } from "./secrets.ts";
 import { isSuccess } from "./service.ts";
 import { touched } from "./steps.ts";
@@ -28,7 +29,10 @@ export function credentialsOf({ request }: Recorded): Headers {
 
 /** @param background the tables that change without any request. */
 export function planPairs(recording: readonly Recorded[], background: ReadonlySet<string>): PairPlan[] {
-  const accesses = new Map(recording.map((one) => [one, accessOf(one, background)]));
+  const routine = [...renewedTables(recording)];
+  const ignoredIn = ({ renewed }: Recorded): Set<string> =>
+    new Set([...background, ...routine.filter((table) => renewed.has(table))]);
+  const accesses = new Map(recording.map((one) => [one, accessOf(one, ignoredIn(one))]));
   const writers = recording.filter(
     (one) => one.status > 0 && (accesses.get(one)?.writes.length || isRefusal(one)),
   );
@@ -73,10 +77,10 @@ function isRefusal({ status, request }: Recorded): boolean {
 
 function accessOf(
   { steps, changed, route, status }: Recorded,
-  background: ReadonlySet<string>,
+  ignored: ReadonlySet<string>,
 ): { reads: string[]; writes: string[]; all: string[]; signature: string } {
   const writes = [...new Set([...steps.flatMap((step) => step.writes), ...changed])].filter(
-    (table) => !background.has(table),
+    (table) => !ignored.has(table),
   );
   return {
     reads: steps.flatMap((step) => step.reads),

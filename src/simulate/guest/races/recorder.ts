@@ -6,10 +6,12 @@ import { clientName } from "../run/timeline.ts";
 import { decodeRecord } from "../tls/handshake.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type State, tablesOf } from "./data.ts";
+import { tablesWithNewTimesOnly } from "./effects.ts";
 import { type HttpRequest, MessageReader } from "./http-message.ts";
 import { routeOf } from "./names.ts";
 import { responseWithin } from "./service.ts";
 import { quietMin, type Step } from "./steps.ts";
+import type { Changes, Row } from "./stores/store.ts";
 import { type Task, until } from "./task.ts";
 
 export interface Recorded {
@@ -25,6 +27,9 @@ export interface Recorded {
   readonly steps: readonly Step[];
   /** The tables that changed, including by work after its response. */
   readonly changed: ReadonlySet<string>;
+  /** Those of them in which only times changed. */
+  readonly renewed: ReadonlySet<string>;
+  readonly changes: Changes<Row>;
   /** After this long without a step, that work is over. */
   readonly quiet: Micros;
 }
@@ -116,12 +121,13 @@ export class Recorder {
     // A service may open its database, or create its tables, when it gets its first request.
     if (data.hasNewFiles || log.steps.some(({ shape }) => /\bcreate (\w+ )?table\b/i.test(shape)))
       yield* data.watch();
-    const changed = tablesOf(changedRows(base, yield* data.capture()));
+    const changes = changedRows(base, yield* data.capture());
+    const [changed, renewed] = [tablesOf(changes), tablesWithNewTimesOnly(changes)];
     const later = log.steps.filter(({ by, event }) => by !== undefined && event.at >= respondedAt);
     const pauses = later.map(({ event }, i) => event.at - (later[i - 1]?.event.at ?? respondedAt));
     const quiet = quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);
     const status = response.isEndless || !sent.isComplete ? 0 : (response.status ?? 0);
-    return { index, request, route: routeOf(request), status, base, steps, changed, quiet };
+    return { index, request, route: routeOf(request), status, base, steps, changed, renewed, changes, quiet };
   }
 
   private holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean {

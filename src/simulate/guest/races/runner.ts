@@ -25,6 +25,8 @@ export interface Pair {
   /** Whether B is A again, so that the two orders are alike. */
   readonly isDouble: boolean;
   readonly base: State;
+  /** The tables that both requests merely renew. See `renewedTables`. */
+  readonly renewed: readonly string[];
   /** See `Caches`. */
   readonly probes: readonly Recorded[];
   /** Whether the service restarts before each run, to clear its memory. */

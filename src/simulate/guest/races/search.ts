@@ -8,6 +8,7 @@ import { Exclusions } from "./exclusions.ts";
 import { Findings } from "./findings.ts";
 import { credentialsOf, type PairPlan, planPairs } from "./pairs.ts";
 import { type Recorded, Recorder, type ScriptFailure } from "./recorder.ts";
+import { renewedTables } from "./renewals.ts";
 import type { RaceResult } from "./results.ts";
 import { type Pair, Runner } from "./runner.ts";
 import { credentialHeader } from "./secrets.ts";
@@ -222,7 +223,9 @@ export class Search {
       };
     }
     const examination = new Examination(this.context, pair, job.from === job.a ? "A" : "B", this.ledger);
-    const verdict = yield* job.isCrash ? examination.crash() : examination.interleave(job.isRest ? "others" : "likeliest");
+    const verdict = yield* job.isCrash
+      ? examination.crash()
+      : examination.interleave(job.isRest ? "others" : "likeliest");
     if (verdict.type === "unrepeatable" || job.isRest) return verdict;
     if (examination.hasMorePoints) this.open.add({ ...job, isRest: true });
     // B may need what the script did before it. From that state, A is a repetition.
@@ -233,8 +236,7 @@ export class Search {
       early &&
       (!isSuccess(early.answers.B.status) ||
         shapesOf(early.traces.B.steps) !== shapesOf(pair.recorded.B.steps));
-    if (job.from !== job.b && isPremature)
-      this.enqueue({ ...job, from: job.b });
+    if (job.from !== job.b && isPremature) this.enqueue({ ...job, from: job.b });
     return verdict;
   }
 
@@ -257,6 +259,9 @@ export class Search {
       },
       isDouble: a === b && as === undefined,
       base: at(from).base,
+      renewed: [...renewedTables(this.recording)].filter((table) =>
+        [a, b].every((i) => at(i).renewed.has(table)),
+      ),
       probes: this.caches.probesFor(at(a), at(b)),
       restarts,
     };

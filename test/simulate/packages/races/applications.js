@@ -6,6 +6,23 @@ import pg from "pg";
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL }).on("error", () => {});
 const rows = async (text, ...values) => (await pool.query(text, values)).rows;
 
+let isChannelKnown = false;
+
+async function move(from, to) {
+  const connection = await pool.connect();
+  try {
+    await connection.query("begin");
+    await connection.query("update accounts set balance = balance - $1 where id = $1", [from]);
+    await connection.query("update accounts set balance = balance + $1 where id = $2", [from, to]);
+    return { data: { move: true } };
+  } catch ({ message }) {
+    return { errors: [{ message }], data: null };
+  } finally {
+    await connection.query("commit");
+    connection.release();
+  }
+}
+
 const routes = {
   // The table is created when it is first needed.
   async device() {
@@ -35,9 +52,28 @@ const routes = {
     await rows("insert into gifts values (true)");
     await rows("update logins set claimed = true where sid = $1", id);
   },
+  async page() {},
+  // As in GraphQL, a deadlock is reported with status 200.
+  async graphql(request, response) {
+    response.write(JSON.stringify(await (request.url.endsWith("back") ? move(2, 1) : move(1, 2))));
+  },
+  // A cache in memory decides whether a column is filled. It is stale once the data has been restored.
+  async shop() {
+    if (!isChannelKnown) await rows("update carts set channel = 1");
+    await rows("update carts set items = items + 1");
+    isChannelKnown = (await rows("select channel from carts"))[0].channel !== null;
+  },
+  // It can be interrupted at many points.
+  async long() {
+    for (let i = 0; i < 12; i++) await rows(`select balance as b${i} from accounts`);
+    const [{ balance }] = await rows("select balance from accounts where id = 1");
+    await rows("update accounts set balance = $1 where id = 1", balance + 1);
+  },
 };
 
 createServer(async (request, response) => {
-  const status = await routes[request.url.slice(1)](request, response).catch(() => 500);
-  response.writeHead(status ?? 200).end();
+  if (process.env.RENEWS) await rows("update visits set expires = now()");
+  const status = await routes[request.url.split(/[/?]/)[1]](request, response).catch(() => 500);
+  if (!response.headersSent) response.writeHead(status ?? 200);
+  response.end();
 }).listen(80);
