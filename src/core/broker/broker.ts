@@ -1,3 +1,4 @@
+import { assert } from "../base/assert.ts";
 import type { NodeId } from "../base/brand.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
@@ -143,7 +144,15 @@ export class Broker {
   term = 0;
   private roleTimer: Timer | undefined;
   private diskTimer: Timer | undefined;
+  /**
+   * Set only once this broker has applied an entry of its own term, so that its state has every acknowledged
+   * write. It does not prove that the broker still leads: a read that must be current uses
+   * `BrokerLog.confirm`.
+   */
   private isServing = false;
+  /**
+   * The broker is waiting for that entry. There is one such wait at a time, and never while it is serving.
+   */
   private isPreparing = false;
   private isStopped = false;
 
@@ -341,6 +350,7 @@ export class Broker {
     if (!leads || this.isServing || this.isPreparing || group === undefined) return;
     this.isPreparing = true;
     this.context.log.catchUp(self, (term) => {
+      assert(this.isPreparing && !this.isServing, "a broker starts to serve once for each barrier");
       this.isPreparing = false;
       // The node outlives the broker during a graceful shutdown, and may still commit the barrier.
       if (term === undefined || group.leader !== self || this.isStopped) return;

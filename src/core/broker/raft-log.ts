@@ -1,3 +1,4 @@
+import { assert } from "../base/assert.ts";
 import type { NodeId } from "../base/brand.ts";
 import { entryBodyBytesMax } from "../base/entry.ts";
 import { type FaultCode, LogError } from "../base/errors.ts";
@@ -80,6 +81,10 @@ export class BrokerLog {
   private readonly old: LegacyLog | undefined;
   /** The commit log offset of the group's first entry. */
   private readonly firstCommitLogOffset: number;
+  /**
+   * The calls of `append` that have no result yet. While it is 0, a read index overtakes no entry of this
+   * broker, so `confirm` needs no barrier.
+   */
   private appendsInFlight = 0;
 
   constructor(group: () => BrokerGroup | undefined, old?: LegacyLog) {
@@ -151,6 +156,7 @@ export class BrokerLog {
     let left = 1;
     this.appendsInFlight += 1;
     const settle = (): void => {
+      assert(left > 0, "each part of an append has one result");
       left -= 1;
       if (left > 0) return;
       this.appendsInFlight -= 1;

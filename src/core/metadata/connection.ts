@@ -1,3 +1,4 @@
+import { assert, required } from "../base/assert.ts";
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
@@ -68,6 +69,7 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   silenceReportedAt: Micros = 0;
   /** When the connection took over its session from another one; 0 if it created the session. */
   resumedAt: Micros = 0;
+  /** Set once, when the connect entry is applied. No request is handled before that. */
   attachment: Attachment | undefined;
   readonly socket: WireConnection;
   received = 0;
@@ -77,11 +79,18 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   readonly responses: ResponseQueue;
   private readonly server: MetadataServer;
   readonly authenticator: Authenticator;
+  /** It only moves forward through this list. Requests are handled only while it is `open`. */
   private phase: "greeting" | "connecting" | "open" | "leaving" | "closed" = "greeting";
   isDraining = false;
   private readOnlyFlag = false;
+  /**
+   * The number of entries that this connection has proposed. The state machine executes one only directly
+   * after its predecessor, so a lost write cannot be overtaken.
+   */
   private sequence = 0;
+  /** The requests without a response, in arrival order. Responses are produced only from the front. */
   private calls: Call[] = [];
+  /** The size of `calls`, until the connection closes. */
   private callBytes = 0;
   /** The client has half-closed the connection and is waiting for its responses. */
   private isHalfClosed = false;
@@ -218,6 +227,7 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   /** @param attachment undefined if the session no longer exists. */
   attached(attachment: Attachment | undefined): void {
     if (this.isClosed) return;
+    assert(this.phase === "connecting", "a connection is attached to a session at most once");
     connectResponse.put(w, {
       protocolVersion: 0,
       timeOut: attachment?.timeoutMs ?? 0,
@@ -275,7 +285,7 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   }
 
   private propose(call: Call, record: ByteReader): void {
-    const { session, index } = this.attachment as Attachment;
+    const { session, index } = required(this.attachment, "only a connection with a session has requests");
     const { type } = call;
     const identities = this.authenticator.identitiesFor(type, record, () => this.server.requireAclFormat());
     // Clients retry after a lost connection. A new ensemble needs only a moment to switch its format.
@@ -342,7 +352,7 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
 
   private read(type: number, r: ByteReader, identities: readonly Identity[], to: ByteWriter): Settled {
     const { state, ensemble, watches, limits } = this.server;
-    const { session } = this.attachment as Attachment;
+    const { session } = required(this.attachment, "only a connection with a session has requests");
     const context = {
       tree: state.tree,
       skipped: state.skipped,

@@ -94,14 +94,27 @@ export class MetadataServer implements StateListener {
   latencies: Latencies = new Latencies();
   /** The requests since the start, which `resetStatistics` does not affect. */
   readonly totals: { answered: number; latencySum: Micros } = { answered: 0, latencySum: 0 };
-  /** Connections by session id. */
+  /**
+   * Connections by session id. Each is open, and so is in `connections`: it is removed when it closes, and it
+   * is closed when its session ends or moves.
+   */
   private readonly attached = new Map<bigint, ZooKeeperConnection>();
   private readonly options: MetadataServerOptions;
   private readonly sessionTracker: SessionTracker;
   /** For writes and syncs. Sessions and their heartbeats bypass it. ZooKeeper has no refusal, so requests just wait. */
   private readonly admission: FairAdmission<ZooKeeperConnection>;
+  /**
+   * A random id of this process. Every server applies every entry, and recognizes its own by this. A server
+   * id would not do: after a restart, the replayed entries of the earlier process would complete new
+   * requests.
+   */
   private readonly origin: number;
+  /**
+   * The entries of this process that are neither applied nor lost, by number. A waiter is removed before it
+   * is called, so it is called once, even if an entry that was given up is applied after all.
+   */
   private waiting = new NumberMap<Waiter>();
+  /** The number of the last entry. None is used twice with one `origin`. */
   private number = 0;
   private nextSession: bigint;
   private timer: Timer | undefined;
@@ -314,6 +327,7 @@ export class MetadataServer implements StateListener {
       connection.end();
     });
   }
+  /** Like `waiting`, for connect entries. A connection has at most one. */
   private connecting = new NumberMap<{ connection: ZooKeeperConnection; request: ConnectRequest }>();
 
   private newSession(): bigint {

@@ -52,10 +52,14 @@ interface LastContact {
  */
 export class SessionTracker {
   private readonly options: SessionTrackerOptions;
-  /** Last contact with each session; empty unless this node is the leader. */
+  /**
+   * Last contact with each session; empty unless this node is the leader. It is renewed in each term, because
+   * a session may have been active under another leader in between.
+   */
   private readonly lastContacts = new Map<bigint, LastContact>();
   /** Sessions whose connection to this server has closed, with the time of their last activity. */
   private readonly disconnected = new Map<bigint, Micros>();
+  /** Whether this node led at the last step, in `term`. `lastContacts` is valid only then. */
   private leading = false;
   private term = 0;
   private steps = 0;

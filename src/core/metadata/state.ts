@@ -46,14 +46,31 @@ export interface StateListener {
 
 const closing: Write = { op: "refused", err: errors.ok };
 
-/** ZooKeeper's data, the znodes and the sessions, as a state machine on a Raft group. */
+/**
+ * ZooKeeper's data, the znodes and the sessions, as a state machine on a Raft group. All fields but `listener` are
+ * equal on servers that have applied the same entries. So `apply` reads no clock and no setting of this server, and
+ * nothing that the listener does may change them.
+ */
 export class MetadataState implements Application {
+  /**
+   * Between two entries, every znode but the root has a parent that is not ephemeral, and the owner of every
+   * ephemeral znode is in `sessions`: a session and its znodes end in one transaction.
+   */
   tree: Tree = Tree.fresh();
-  /** By id, in order of creation. */
+  /**
+   * By id, in order of creation. A session's attachment only increases, so a connection that has lost its
+   * session never regains it.
+   */
   sessions: Map<bigint, Session> = new Map();
-  /** The zxid of the last transaction. Every transaction increments it, even one that fails. */
+  /**
+   * The zxid of the last transaction. Every transaction increments it, even one that fails. It never
+   * decreases, because clients order what they have seen by it.
+   */
   zxid = 0;
-  /** One range for each restore of the ensemble. */
+  /**
+   * One range for each restore of the ensemble, in ascending order. A client that has seen a zxid within one
+   * has seen a change that was lost.
+   */
   skipped: readonly SkippedZxids[] = [];
   /** The last entry applied. */
   index = -1;

@@ -74,12 +74,16 @@ export class EffectRunner {
   private readonly options: EffectRunnerOptions;
   private readonly effects: Effect[] = [];
   private readonly waiting: RaftEvent[] = [];
+  /** Raft is never re-entered: while this is set, new events go to `waiting`. */
   private stepping = false;
   private stopped = false;
   private meta: Omit<Meta, "peers">;
   /** Pending saves, in order: of hard states, and of the peers' directory ids. */
   private readonly saves: { readonly hardState: boolean; readonly done: () => void }[] = [];
-  /** The number of hard states submitted to the store, and of those that are durable. */
+  /**
+   * The number of hard states submitted to the store, and of those that are durable. The store completes them
+   * in order, so the term and the vote are on disk exactly if the two are equal.
+   */
   private hardStates = 0;
   private hardStatesDurable = 0;
   /** Messages waiting for a preceding hard state to become durable, in order. */

@@ -77,16 +77,24 @@ const combinedBytesMax = 512 * kibibyte;
 export class Proposals {
   private readonly limits: ProposalLimits;
   private readonly proposer: Proposer;
+  /** In arrival order. They are certainly not in the log, so they can be refused with a definite error. */
   private unproposed: Submitted[] = [];
   /** The record bytes of the unproposed appends. A nearly full disk must have space for all of them. */
   private unproposedBytes = 0;
-  /** In log order, except for duplicates, which may be anywhere. */
+  /**
+   * In log order, except for duplicates, which may be anywhere. They are completed by index alone. That is
+   * safe only because `abandon` empties the list when this node steps down: until then, no other entry can
+   * take their indexes.
+   */
   private inLog: InLog[] = [];
   private readonly peakAppends = new HighWaterMark();
   private readonly peakBytes = new HighWaterMark();
+  /** The appends that have been accepted and have no result yet. Each gets exactly one. */
   private count = 0;
+  /** The size of their bodies. */
   private bytes = 0;
   private requests = 0;
+  /** Set only during a call of `Proposer.propose`. */
   private current: Proposal | undefined;
   private flushing = false;
 

@@ -51,6 +51,7 @@ export function checkStep(s: RaftState, before: PreviousStep): void {
     assert(s.participation !== "none", "a wiped or corrupt node never leads");
     assert(s.voters.includes(s.self), "a leader is a voter according to its own log");
   } else {
+    assert(s.termStart === -1 && s.progress.size === 0, "only a leader tracks followers");
     assert(s.verifiedIndex <= s.log.lastIndex, "only entries that are in the log were verified");
     assert(
       !sameTerm || s.verifiedIndex >= before.verifiedIndex,

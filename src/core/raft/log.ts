@@ -1,3 +1,4 @@
+import { assert } from "../base/assert.ts";
 import { type Entry, emptyLogEnd, endOf, type LogEnd, type TermRun } from "../base/entry.ts";
 import {
   assertDurableWithinLog,
@@ -30,18 +31,26 @@ export function isUpToDate(one: LogTip, other: LogTip): boolean {
  * bounded window of recent entries. Entries before the window are only on disk.
  */
 export class RaftLog {
+  /** It is at least `start.index`. Indexes have no gaps, and terms never decrease along the log. */
   lastIndex: number;
   lastTerm: number;
   chainCrc: number;
   /** The position of the next record: the total size of all records. */
   endPos: number;
-  /** Everything up to here was reported as synced. */
+  /**
+   * Everything up to here was reported as synced. It never exceeds lastIndex, and decreases only when the log
+   * is truncated or replaced.
+   */
   durableIndex: number;
   /** Runs of equal terms, ascending: run r covers runFirst[r] .. runFirst[r + 1] - 1. */
   private readonly runFirst: number[] = [];
   private readonly runTerm: number[] = [];
   /** Equal to runTerm, except for corrupt entries, whose terms lie in [runTerm, runTermMax]. */
   private readonly runTermMax: number[] = [];
+  /**
+   * From `head` on, exactly the entries after `before`, up to lastIndex. Only durable entries are evicted, so
+   * every entry is here or on disk.
+   */
   private window: (Entry | undefined)[] = [];
   /** Where the window begins in its array; the slots before are vacant. */
   private head = 0;
@@ -227,6 +236,10 @@ export class RaftLog {
       this.chainCrc = entry.chainCrc;
       this.endPos = entry.pos + entry.size;
     }
+    assert(
+      this.window.length - this.head === this.lastIndex - this.before.index,
+      "the window has every entry from its first to the end of the log",
+    );
   }
 
   private beginRun(firstIndex: number, term: number, termMax: number = term): void {

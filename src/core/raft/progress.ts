@@ -1,4 +1,4 @@
-import { required } from "../base/assert.ts";
+import { assert, required } from "../base/assert.ts";
 import type { NodeId } from "../base/brand.ts";
 import { emptyLogEnd, type LogEnd } from "../base/entry.ts";
 import { HighWaterMark } from "../base/high-water.ts";
@@ -17,16 +17,29 @@ export type ProgressState = "probe" | "replicate";
 /** What a leader knows of one follower. Source: Raft figure 2, "volatile state on leaders". */
 export class Progress {
   readonly peer: NodeId;
-  /** The follower has durably stored the leader's log up to here. Never decreases within a term. */
+  /**
+   * The follower has durably stored the leader's log up to here. Commitment is counted from it, so it never
+   * decreases, and it does not outlive the term: another leader may have truncated those entries since.
+   */
   matchIndex = -1;
-  /** The next entry to send. */
+  /**
+   * The next entry to send. It is only a guess, which the follower checks, so safety does not depend on it.
+   * It may fall to matchIndex or below when a follower that has restarted or found corruption rejects
+   * entries.
+   */
   nextIndex: number;
+  /** Only `replicate` has messages in the ring below. `toProbe` empties it. */
   state: ProgressState = "probe";
-  /** In `probe`: a probe is in flight. */
+  /**
+   * In `probe`: a probe is in flight, or the leader is pausing, so no other is sent. False in `replicate`.
+   */
   probeSent = false;
   /** In `probe`: a probe was rejected or may still be in transit, so the next one carries no entries. */
   isNextProbeEmpty = false;
-  /** The first index of the pending `load` effect; -1 if there is none. */
+  /**
+   * The first index of the pending `load` effect; -1 if there is none. No entries are sent meanwhile, so the
+   * ring still has space when the loaded ones arrive.
+   */
   loadFirst = -1;
   /** The write mode that the follower last reported. */
   intake: Intake = "open";
@@ -37,7 +50,10 @@ export class Progress {
   /** When the follower last responded in this term; until it does, when the leader began to track it. */
   heardAt: Micros;
   hasResponded = false;
-  /** The latest heartbeat round that it acknowledged. */
+  /**
+   * The latest heartbeat round that it acknowledged. It never decreases, and never exceeds the leader's
+   * round, or it would confirm a read that has yet to arrive.
+   */
   roundAcked = 0;
   /** The highest commitIndex that was sent to it. */
   commitSent = -1;
@@ -50,8 +66,12 @@ export class Progress {
   /** While messages are in flight: the end of the last one. */
   sentEnd: LogEnd = emptyLogEnd;
   readonly peakInFlightBytes: HighWaterMark = new HighWaterMark();
+  /** The number of messages in the ring. Each has exactly one open ticket of `window`. */
   inFlightCount = 0;
-  /** A ring buffer of in-flight messages: the last index and the ticket of each. */
+  /**
+   * A ring buffer of in-flight messages: the last index and the ticket of each. The indexes ascend from
+   * `head`, so an acknowledgement always frees a prefix.
+   */
   private readonly lastIndexes: Float64Array;
   private readonly tickets: Ticket[] = [];
   private head = 0;
@@ -73,6 +93,8 @@ export class Progress {
 
   /** Records a pipelined message. The caller has checked `inFlightFull`. */
   sent(end: LogEnd, bytes: number, now: Micros): void {
+    assert(this.state === "replicate", "messages are pipelined only once the match point is known");
+    assert(!this.inFlightFull, "a message in flight is never overwritten");
     const at = (this.head + this.inFlightCount) % this.lastIndexes.length;
     this.lastIndexes[at] = end.index;
     this.tickets[at] = this.window.sent(bytes, now);

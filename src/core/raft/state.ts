@@ -48,7 +48,10 @@ export interface Transfer {
   sendAt: Micros;
 }
 
-/** The state of one Raft node: a mutable record shared by the files in this folder. */
+/**
+ * The state of one Raft node: a mutable record shared by the files in this folder. The invariants below hold
+ * between two steps, and `checkStep` in `invariants.ts` asserts those that are cheap to check.
+ */
 export class RaftState {
   readonly config: RaftConfig;
   readonly self: NodeId;
@@ -79,7 +82,12 @@ export class RaftState {
   /** Peers whose votes and acknowledgements do not count. */
   uncounted: Set<NodeId>;
 
+  /**
+   * Never decreases, and is at least the term of the last entry. It is synced before any message that carries
+   * it is sent, so a restart cannot take back a term that a peer has seen.
+   */
   term: number;
+  /** Set at most once per term, and synced with the term. Two candidates therefore cannot both win it. */
   votedFor: NodeId | "";
   /** Term or vote differ from the last `save`. */
   hardStateChanged = false;
@@ -88,14 +96,23 @@ export class RaftState {
   /** How long the last one took. */
   saveTime: Micros = 0;
 
+  /** Only `becomeFollower` ends a leadership, so it is the one place that clears the leader's state. */
   role: Role = "follower";
+  /** The leader of the current term; "" if it is unknown. It is `self` while this node leads. */
   leader: NodeId | "" = "";
   participation: Participation = "full";
+  /**
+   * Never decreases, and never exceeds the log's last index. The entries up to it are never truncated. It may
+   * exceed the durable index, because a majority need not include this node.
+   */
   commitIndex = -1;
   /** Record bytes up to commitIndex; a lower bound if the exact value is unknown. */
   committedPos = 0;
 
-  /** As a follower: the highest index that was checked against the leader's log in this term; -1 for none. */
+  /**
+   * As a follower: the highest index that was checked against the leader's log in this term; -1 for none.
+   * Later entries may come from an earlier leader, so the node neither acknowledges nor commits them.
+   */
   verifiedIndex = -1;
   /** As a follower: the last index compared with this term's leader, to the extent that corruption allows. */
   seenIndex = -1;
@@ -105,7 +122,10 @@ export class RaftState {
   intake: Intake = "open";
   /** Consecutive vetoes that this node has accepted as a low-priority pre-candidate. */
   vetoCount = 0;
-  /** The last index before any corruption. */
+  /**
+   * The last index before any corruption. Nothing after it is acknowledged: an unreadable copy must not count
+   * towards a majority.
+   */
   intactTo: number = Number.POSITIVE_INFINITY;
   /** As a follower: the highest match that was sent to the leader of this term. */
   sentMatchIndex = -1;
@@ -127,16 +147,25 @@ export class RaftState {
   failedElections = 0;
   /** The key for the next random value. */
   randomCounter = 0;
-  /** Voters that granted the vote or pre-vote in the current campaign. */
+  /**
+   * Voters that granted the vote or pre-vote in the current campaign. A candidate is among them only once its
+   * own vote is synced.
+   */
   readonly votes: Set<NodeId> = new Set();
   /** As a pre-candidate: the votes of its campaign in the current term, which has timed out. */
   earlierVotes: readonly NodeId[] = [];
 
   /** As a leader: the allocator for new records. */
   readonly allocator: SlabAllocator = new SlabAllocator(recordBlockBytes);
-  /** As a leader: the index of this term's no-op; -1 otherwise. */
+  /**
+   * As a leader: the index of this term's no-op; -1 otherwise. Until it is committed, the leader's commit
+   * index may be lower than its predecessor's, so reads wait.
+   */
   termStart = -1;
-  /** As a leader: one for each peer, in the order of `peers`. */
+  /**
+   * As a leader: one for each peer, in the order of `peers`. Empty otherwise, so that no acknowledgement from
+   * an earlier term counts.
+   */
   readonly progress: Map<NodeId, Progress> = new Map();
   heartbeatDeadline: Micros = Number.POSITIVE_INFINITY;
   /** When the leader next checks that a majority is still responding. */

@@ -35,11 +35,21 @@ export function continuesRun(
  */
 export class Deduplicator {
   private readonly clock: Clock;
+  /**
+   * It has the records of every entry that was sent, and equals what a successor would rebuild from their
+   * trailers, apart from the writers that it has evicted since.
+   */
   private readonly table: WriterTable;
   private readonly sessionPrefix: string;
-  /** The last accepted sequence number of each writer with records that are not in an entry yet. */
+  /**
+   * The last accepted sequence number of each writer with records that are not in an entry yet. It is higher
+   * than that writer's last one in the table.
+   */
   private readonly queued = new Map<string, number>();
-  /** The entries before this position are durable. The table also has those in flight. */
+  /**
+   * The entries before this position are durable. The table also has those in flight, which a recovery may
+   * discard, so a duplicate is acknowledged only if it is before this position.
+   */
   private durableEnd: Dlsn;
   private checkpointEntryId = 0;
   private bytesSinceCheckpoint = 0;

@@ -1,3 +1,4 @@
+import { assert } from "../base/assert.ts";
 import { LinkedQueue } from "../base/linked-queue.ts";
 import type { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
@@ -82,8 +83,12 @@ export class Route {
   /** The session for the next attempt. */
   nextSession: string | undefined;
   lastWriteAt: Micros = 0;
+  /** A record keeps its sequence number through all attempts, and none is used for a second record. */
   nextSequence: number;
-  /** The lowest sequence number without a result. */
+  /**
+   * The lowest sequence number without a result; `nextSequence` if there is none. Proxies forget the
+   * positions of the records before it, so it must never pass a record that may be sent again.
+   */
   firstPending: number;
   /** The higher ones that have a result. */
   private settledEarly: Set<number> | undefined;
@@ -107,6 +112,10 @@ export class Route {
   }
 
   settle({ sequence, isInDoubt }: Write): void {
+    assert(
+      sequence >= this.firstPending && sequence < this.nextSequence,
+      "only a pending record gets a result",
+    );
     if (isInDoubt) this.inDoubt -= 1;
     if (sequence !== this.firstPending) {
       this.settledEarly ??= new Set();

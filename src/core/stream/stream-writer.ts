@@ -1,3 +1,4 @@
+import { assert } from "../base/assert.ts";
 import { type Done, runTask, type Task, wait } from "../base/task.ts";
 import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
 import { isShutdown } from "../io/faults.ts";
@@ -66,20 +67,38 @@ export class StreamWriter {
   /** Runs whenever a segment starts. */
   private readonly retention: PeriodicTask;
   private readonly deduplicator: Deduplicator;
+  /**
+   * The versions that this writer read at its takeover or has written since. It adopts no others, so once
+   * another writer has changed the stream, this one cannot start or complete a segment.
+   */
   private counters: StreamCounters;
   private nextSequence: number;
   /** The number of records in all completed segments. */
   private records: number;
+  /** The transaction id of the last accepted record. It never decreases, because readers search by it. */
   private lastTxid: bigint;
+  /**
+   * Set only once the segment is in the stream's metadata, so that a successor finds every ledger that has an
+   * acknowledged record. All entries in flight belong to it.
+   */
   private open: OpenSegment | undefined;
+  /** The accepted records that are not in an entry yet, in order. They are certainly not stored. */
   private waiting: QueuedRecord[] = [];
+  /** The size of their payloads. */
   private waitingBytes = 0;
-  /** Total size of all unacknowledged records. */
+  /** Total size of all unacknowledged records: those that wait, and those in flight. */
   private pendingBytes = 0;
   /** The number of entries in flight. */
   private inFlight = 0;
+  /**
+   * A roll to the next segment is in progress. It starts with no entry in flight, and none is sent until it
+   * ends.
+   */
   private working = false;
   private flushing = false;
+  /**
+   * It is final. No record is acknowledged afterwards, because an earlier one may be missing from the stream.
+   */
   private failure: StreamFault | undefined;
   private closing = false;
   private readonly onIdle: (() => void)[] = [];
@@ -227,6 +246,7 @@ export class StreamWriter {
   }
 
   private send(open: OpenSegment, batch: readonly QueuedRecord[]): void {
+    assert(open === this.open && !this.working, "records are sent only to the open segment");
     const records = batch.map(({ payload, txid }) => {
       open.position += 1;
       return { txid, payload, position: open.position, control: false, endOfStream: false };
@@ -323,6 +343,7 @@ export class StreamWriter {
   private *complete(): Task<void> {
     const { open } = this;
     if (open === undefined) return;
+    assert(this.inFlight === 0, "a segment is completed with no entry in flight");
     checkCompleted(open.last, open.position);
     yield* wait<number>((done) => open.ledger.close(done));
     const about = aboutSegment(this.stream, open.segment);

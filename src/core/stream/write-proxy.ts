@@ -30,8 +30,10 @@ interface Write {
 
 /** A stream at this proxy: either open, or being opened or released, with writes queued. */
 interface Owned {
+  /** Undefined while the stream is being opened or released. */
   writer: StreamWriter | undefined;
   readonly lock: StreamLock;
+  /** In arrival order. They are passed on as soon as there is a writer, so no later write overtakes them. */
   readonly waiting: Write[];
   readonly requestedAt: Micros;
   lastWriteAt: Micros;
@@ -73,6 +75,10 @@ const handOverBatchShare = 1 / 32;
 /** Writes to streams on behalf of clients. One proxy owns each stream, and the others redirect to it. */
 export class WriteProxy {
   private readonly options: WriteProxyOptions;
+  /**
+   * A stream stays here until its writer has closed, so the proxy does not open a second writer that would
+   * fence the first. Being here proves no ownership: another proxy may already have fenced the stream.
+   */
   private readonly owned = new Map<string, Owned>();
   private readonly locks: StreamLocks;
   private readonly admission: StreamAdmission;

@@ -10,10 +10,14 @@ export const writerIdleMax: Micros = 900 * second;
  * client may have missed.
  */
 export class WriterTable {
-  /** Every writer with a record at or after this position is in the table. */
+  /**
+   * Every writer with a record at or after this position is in the table. It never moves back, and an
+   * eviction moves it past that writer's last record, so that a forgotten writer is not taken for a new one.
+   */
   horizon: Dlsn;
+  /** The number of runs of all writers. `add` evicts down to `runsMax`. */
   runCount = 0;
-  /** The least recently used is first. */
+  /** The least recently used is first. Each has at least one run, and its runs ascend by sequence number. */
   private readonly writers = new Map<string, WriterHistory>();
   /** On the monotonic clock: each writer's last record or, if it is inherited, this owner's first checkpoint. */
   private readonly seenAt = new Map<string, Micros>();

@@ -66,16 +66,23 @@ const offsetKey = (group: string, topic: string, queue: number): string => `${gr
 /**
  * The replicated state of a broker group: topics, the extents of queues, and the progress of consumers. Its
  * size does not depend on the number of messages. They stay in the log, and each broker indexes them itself.
+ *
+ * Brokers that have applied the same entries have the same state. So `apply` reads neither the clock nor the index,
+ * and checks each entry against the state again: the leader prepared it before the entries in flight were applied.
  */
 export class BrokerState implements Application {
   /** Only the leader that appended an entry asks for its outcome, as soon as it is applied. */
   readonly keptOutcomesMax = 2_048;
   readonly capacity: Capacity;
+  /**
+   * The tables that a snapshot contains. A field outside them is replicated only if `SnapshotHead` has it.
+   */
   readonly tables: StateTables = new StateTables();
   readonly topics: Table<Topic> = this.tables.define("topics");
   readonly queues: Queues = new Queues(this.tables);
   readonly placement: Placement = new Placement(this.tables, this.topics);
   private readonly offsets = this.tables.define<number>("offsets");
+  /** Derived from `offsets` and `deliveries`, and rebuilt by `restore`. */
   readonly readers: Readers = new Readers();
   readonly deliveries: Deliveries;
   readonly groups: GroupState;
@@ -84,7 +91,10 @@ export class BrokerState implements Application {
   readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
   readonly scheduledRetries: ScheduledRetries = new ScheduledRetries(this.tables);
   readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
-  /** The format once `formatOne` is gone. */
+  /**
+   * The format once `formatOne` is gone. Only an entry raises it, so all brokers change their rules at the
+   * same point.
+   */
   private version: SnapshotHead["version"] = 2;
   /** The size of the entries that this process has applied. It is not part of the replicated state. */
   appliedBytes = 0;
@@ -92,16 +102,19 @@ export class BrokerState implements Application {
   schedule: ScheduleProgress = noProgress();
   /** Undefined once the group has upgraded to format 2. */
   formatOne: MemoryQueues | undefined;
-  /** Total length of the topics' names. */
+  /** Total length of the names in `topics`. */
   private topicNameBytes = 0;
-  /** Messages before this commit log offset have expired from the queues. */
+  /** Messages before this commit log offset have expired from the queues. Only an entry advances it. */
   expired = 0;
   /**
    * The commit log offset of the group's first entry. Lower offsets belong to messages imported from a legacy
    * master.
    */
   readonly firstCommitLogOffset: number;
-  /** The commit log offset of the last entry that the state reflects. */
+  /**
+   * The commit log offset of the last entry that the state reflects. During `apply` it is that of the entry
+   * being applied, which becomes the id of its message.
+   */
   position: number;
   /** This broker's index. It is not part of the replicated state. */
   readonly index: IndexStore;

@@ -90,7 +90,15 @@ function setNext({ next }: Progress, queue: number, offset: number): void {
 export class Deliveries {
   /** Lets the leader notice a reset during a read. It is not part of the replicated state. */
   resetCount = 0;
+  /**
+   * By consumer group and topic. Changes go through `edit`, which preserves the row for a snapshot in
+   * progress.
+   */
   private readonly groups: Table<Progress>;
+  /**
+   * From format 4: the open deliveries. Each is stored once, here or in `listed`, and is indexed in `open`.
+   * Every change must update both the stored delivery and the index, or a restored broker would differ.
+   */
   private readonly pages: DeliveryPages;
   /** Whether the group has format 4. */
   private isPaged = false;

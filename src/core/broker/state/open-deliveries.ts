@@ -50,6 +50,7 @@ const bulkShare = 1 / 32;
  * `Deliveries` changes it.
  */
 export class OpenDeliveries {
+  /** At most one delivery for each place. A redelivery replaces it, which makes the earlier receipt stale. */
   private readonly all = new SortedList<Delivery>(byPlace);
   /** Each delivery is in one list of the entry for its origin. No entry is empty. */
   private readonly byOrigin = new Map<string | undefined, Deadlines>();

@@ -31,7 +31,10 @@ export interface Queue {
   readonly id: number;
   /** The offset of the oldest retained message. */
   readonly first: number;
-  /** The offset after the last message. */
+  /**
+   * The offset after the last message; at least `first`. It decreases only when the topic is deleted. Expiry
+   * leaves it as it is, even if the queue becomes empty, because consumers have stored offsets.
+   */
   readonly end: number;
   /** Both are `noMessage` while the queue is empty. */
   readonly oldest: Stored;
@@ -64,6 +67,10 @@ const storedOf = (commitLogOffset: number, storedAt: number): Stored => ({ commi
 
 /** The extents of all queues that have had a message. */
 export class Queues {
+  /**
+   * A `Queue` is replaced, never changed, so a request or a snapshot can keep one while entries are applied.
+   * A topic's map is changed only through `edit`, which preserves it for a snapshot in progress.
+   */
   private readonly topics: Table<TopicQueues>;
 
   constructor(tables: StateTables) {

@@ -113,26 +113,40 @@ export class EnsembleWriter {
   readonly window: DelayWindow = new DelayWindow();
   private readonly ports: EnsembleWriterPorts;
   private readonly options: EnsembleWriterOptions;
+  /**
+   * One per position of the ensemble. A slot is replaced, never reused, so that a late response is
+   * recognized. A new bookie gets its slot only after `publish` has succeeded.
+   */
   private slots: Slot[];
   /** The bookies that have just failed this writer, including those that were replaced since. */
   private readonly health: ServerHealth<BookieId>;
-  /** Entries that are unacknowledged or still have a request in flight. */
+  /**
+   * Entries that are unacknowledged or still have a request in flight. An unacknowledged one leaves only when
+   * the writer ends, because a replacement bookie may need it.
+   */
   private readonly entries = new NumberMap<PendingEntry>();
+  /**
+   * The last acknowledged entry. It advances one entry at a time, so the acknowledged entries have no gap: a
+   * recovery stops at the first entry that is missing.
+   */
   private last: number;
   /** With deferred sync: the last entry that a force has made durable. */
   private lastForced = -1;
+  /** The size of the bodies in `entries`. */
   private bytes = 0;
   /**
    * Nothing is acknowledged during an ensemble change, because the first entry of the new ensemble is already
    * fixed.
    */
   private isChanging = false;
-  /** A search for replacement bookies is in progress. */
+  /** A search for replacement bookies is in progress. There is at most one, and only it sets `isChanging`. */
   private isReplacing = false;
   private replacement: Pick<Timer, "cancel"> | undefined;
   /** When entries stopped being able to reach an ack quorum. */
   private stuckSince: Micros | undefined;
-  /** Why the writer has stopped. */
+  /**
+   * Why the writer has stopped. It is final: from then on `entries` is empty, and nothing is acknowledged.
+   */
   private failure: LedgerFault | undefined;
   private settled: (() => void)[] = [];
   /** Armed while a bookie may be behind another. */
@@ -332,6 +346,8 @@ export class EnsembleWriter {
   private settle(entry: PendingEntry): void {
     if (entry.stored !== undefined || entry.outstanding !== 0 || !this.entries.delete(entry.entryId)) return;
     this.bytes -= entry.request.body.length;
+    assert(entry.entryId <= this.last, "an entry is kept until it is acknowledged");
+    assert(this.entries.size > 0 || this.bytes === 0, "without pending entries, no bytes are pending");
     if (this.settled.length > 0) for (const notify of this.settled.splice(0)) notify();
     this.options.onCapacity?.();
   }

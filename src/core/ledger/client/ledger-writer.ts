@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { LinkedQueue, type Queued } from "../../base/linked-queue.ts";
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
@@ -58,13 +59,24 @@ export class LedgerWriter {
   /** The payload bytes and the caller's entry ids in `waiting`. */
   private waitingBytes = 0;
   private readonly waitingIds = new Set<number>();
+  /**
+   * The newest metadata that this writer has seen. Each update is conditional on its version, so the writer
+   * cannot overwrite the decision of a recovery.
+   */
   private current: VersionedMetadata;
+  /** An append gets its id only when it is sent. One that is withdrawn or refused therefore leaves no gap. */
   private nextEntryId = 0;
   /** Total payload bytes appended. */
   private bytes = 0;
   /** Payload bytes up to and including the last acknowledged entry. */
   private storedBytes = 0;
+  /**
+   * The last add confirmed. It never decreases, and every entry up to it is synced on an ack quorum, because
+   * readers deliver those entries and a recovery does not check them. With deferred sync, only `force`
+   * advances it.
+   */
   private confirmed = -1;
+  /** Payload bytes up to and including that entry. It never exceeds `storedBytes`. */
   private confirmedBytes = 0;
   private readonly announcer: LacAnnouncer;
   /** Shared by all appends that were in flight when the writer failed. */
@@ -191,6 +203,7 @@ export class LedgerWriter {
   private forget({ payload, ownId }: WaitingAppend): void {
     this.waitingBytes -= payload.length;
     if (ownId !== undefined) this.waitingIds.delete(ownId);
+    assert(this.waiting.size > 0 || this.waitingBytes === 0, "without waiting appends, no bytes are waiting");
   }
 
   /** Sends the waiting appends for which there is room. Those that fail here are certainly not stored. */

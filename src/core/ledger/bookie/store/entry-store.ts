@@ -45,6 +45,10 @@ interface Ports extends Omit<JournalPorts, "clock">, TaskPorts {
  * to entry logs later. Callers must wait for the journal to sync before they acknowledge a write.
  */
 export class EntryStore {
+  /**
+   * It includes changes that the journal has not synced yet, so that a fence rejects adds at once. A fence is removed
+   * only with its ledger.
+   */
   readonly ledgers: Map<bigint, LedgerState>;
   readonly corrupt: CorruptLedgers;
   private readonly findings: Findings;
@@ -55,12 +59,25 @@ export class EntryStore {
   private readonly events: EntryStoreEvents;
   private readonly logs: EntryLogs;
   private openedJournal: Journal | undefined;
+  /**
+   * The entries of the journal after `mark` are here or in `frozen`, unless their ledger was deleted. A read
+   * looks here first, then in `frozen`, then in the entry logs, so it finds the newest copy.
+   */
   private active = new Memtable();
-  /** The memtable that is being flushed to an entry log. */
+  /**
+   * The memtable that is being flushed to an entry log; set exactly while a checkpoint runs. If that fails,
+   * its entries return to `active`.
+   */
   private frozen: Memtable | undefined;
+  /**
+   * The last journal record that the checkpoint on disk covers. It never decreases, and never passes the
+   * journal's durable index. The journal is trimmed only up to it, so the two together always have every
+   * acknowledged write.
+   */
   private mark: number;
   /** Journal position of the first record after the mark. */
   private markPosition: number | undefined;
+  /** It is final. No checkpoint starts afterwards, so the journal keeps its records. */
   private failure: Error | undefined;
   /** The last checkpoint ran out of disk space. */
   isFull = false;

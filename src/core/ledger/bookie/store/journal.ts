@@ -81,12 +81,14 @@ export class Journal {
   private readonly space = new SlabAllocator(blockBytes);
   private readonly writer = new ByteWriter(1_024);
   private readonly joiner = new PartJoiner();
+  /** Sorted by index from `nextWaiter` on. The earlier ones have been called. */
   private waiting: Waiter[] = [];
   private nextWaiter = 0;
+  /** The last synced record. It never decreases, because a journal is never truncated while it is open. */
   private durableIndex: number;
   /** Once it is set, nothing waits. */
   private failure: Error | undefined;
-  /** The sizes of the records after `durableIndex`. */
+  /** The sizes of the records after `durableIndex`, one for each. Their sum is `unsyncedBytes`. */
   private readonly unsyncedSizes: number[] = [];
   /** Records that the store has not been given yet. */
   private batch: Entry[] = [];
@@ -293,6 +295,7 @@ export class Journal {
     checkSynced(index, this.end.index);
     for (const bytes of this.unsyncedSizes.splice(0, index - this.durableIndex)) this.unsyncedBytes -= bytes;
     this.durableIndex = index;
+    assert(this.unsyncedSizes.length === this.end.index - index, "every unsynced record is counted once");
     while (this.nextWaiter < this.waiting.length) {
       const next = this.waiting[this.nextWaiter] as Waiter;
       if (next.index > index) break;
