@@ -1,12 +1,13 @@
 import type { NodeId } from "../../base/brand.ts";
 import type { EntryContent } from "../../base/entry.ts";
 import { type FaultCode, LogError } from "../../base/errors.ts";
-import { type Done, runTask, type Task } from "../../base/task.ts";
+import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import { changeContent } from "../../commitlog/group-entry.ts";
 import type { MemberStatus } from "../../commitlog/protocol.ts";
 import type { Clock } from "../../io/clock.ts";
-import { rethrowBug } from "../../io/faults.ts";
+import { asFault, rethrowBug } from "../../io/faults.ts";
+import { pause } from "../../io/pause.ts";
 import type { Member, MembersChange } from "../../raft/members.ts";
 import type { RaftView } from "../../raft/view.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
@@ -53,8 +54,16 @@ export interface MembershipChangerOptions {
   transfer(to: NodeId, done: (code: FaultCode | "ok") => void): void;
 }
 
-/** How often the leader checks learners and pending membership requests. */
+/** Why an operator's change ends at this node. */
+interface Refusal {
+  readonly code: FaultCode;
+  readonly why: string;
+}
+
+/** How often the leader checks learners. */
 const checkInterval: Micros = 100 * millisecond;
+/** The pause between two steps of an operator's change. */
+const changeRetryInterval: Micros = 20 * millisecond;
 /** A transfer pauses appends, so one that fails is not repeated at once. */
 const resignInterval: Micros = 3 * second;
 
@@ -239,46 +248,90 @@ export class MembershipChanger {
 
   /** Applies an operator's change, and reports the members once it is committed. */
   change(change: MembersChange, done: Done<readonly MemberStatus[]>): void {
-    // Another leader may still commit what this one has proposed.
-    let proposed = false;
+    runTask(this.runChange(change), (error, status) => {
+      rethrowBug(error);
+      done(error, status ?? []);
+    });
+  }
+
+  /** Takes one step at a time, and plans again after each: the leader or the members may have changed meanwhile. */
+  private *runChange(change: MembersChange): Task<readonly MemberStatus[]> {
+    let hasProposed = false;
     let hasEnoughCopies = change.kind !== "remove";
-    const fail = (code: FaultCode, why: string): void =>
-      done(new LogError(code, why, proposed ? { retry: "unknown" } : {}), []);
-    const { clock, isLeader, identities, self, groupFormat } = this.options;
-    const check = (): void => {
-      if (this.stopped) return fail("stopping", "the node is stopping");
-      const upgradeHint = this.reportsStatus ? this.upgradeHint() : undefined;
-      if (upgradeHint !== undefined) return fail("wrong-version", upgradeHint);
-      if (!isLeader()) return fail("not-leader", "only the leader changes the membership");
-      if (groupFormat() < trimmedFormatVersion && !identities.allSupport(trimmedFormatVersion))
-        return fail("unavailable", "not all members have confirmed that they support membership changes");
-      if (change.kind === "remove" && this.options.observers.some(({ node }) => node === change.node)) {
-        const why = `the leader's configuration lists ${change.node} as an observer, so it would be added again`;
-        return fail("bad-configuration", `${why}. Remove it from the voters' files and restart them first`);
+    // Another leader may still commit what this one has proposed.
+    const errorOf = ({ code, why }: Refusal): LogError =>
+      new LogError(code, why, hasProposed ? { retry: "unknown" } : {});
+    for (;;) {
+      const refusal = this.refusalOf(change);
+      if (refusal !== undefined) throw errorOf(refusal);
+      const plan = this.plan(change);
+      if (plan === "committed") return this.status();
+      if (plan !== "wait") {
+        if (!hasEnoughCopies) {
+          hasEnoughCopies = yield* this.checkCopies(change.node);
+          continue;
+        }
+        if (change.kind === "remove" && change.node === this.options.self)
+          throw errorOf(yield* this.transferAndLeave());
+        if (yield* this.proposeAndWait(plan)) hasProposed = true;
       }
-      const membersView = this.membersView();
-      let next: readonly Member[];
-      try {
-        next = changedMembers(membersView, change);
-      } catch (error) {
-        if (!(error instanceof LogError)) throw error;
-        return error.code === "no-quorum" && this.awaitsFirstResponse() ? retryLater() : done(error, []);
-      }
-      if (next === membersView.members)
-        return this.options.view.isChanging ? retryLater() : done(undefined, this.status());
-      if (!hasEnoughCopies)
-        return runTask(this.options.checkRemoval(change.node), (error) => {
-          rethrowBug(error);
-          hasEnoughCopies = error === undefined;
-          if (hasEnoughCopies || this.stopped || !isLeader()) check();
-          else done(error, []);
-        });
-      if (change.kind === "remove" && change.node === self) return this.transferAndLeave(fail);
-      if (this.propose(next, retryLater)) proposed = true;
-      else retryLater();
-    };
-    const retryLater = (): void => void clock.at(clock.monotonic() + checkInterval / 5, check);
-    check();
+      yield* pause(this.options.clock, changeRetryInterval);
+    }
+  }
+
+  /** Why this node cannot make the change; undefined if it can. */
+  private refusalOf(change: MembersChange): Refusal | undefined {
+    const { isLeader, identities, groupFormat, observers } = this.options;
+    if (this.stopped) return { code: "stopping", why: "the node is stopping" };
+    const upgradeHint = this.reportsStatus ? this.upgradeHint() : undefined;
+    if (upgradeHint !== undefined) return { code: "wrong-version", why: upgradeHint };
+    if (!isLeader()) return { code: "not-leader", why: "only the leader changes the membership" };
+    if (groupFormat() < trimmedFormatVersion && !identities.allSupport(trimmedFormatVersion))
+      return {
+        code: "unavailable",
+        why: "not all members have confirmed that they support membership changes",
+      };
+    if (change.kind === "remove" && observers.some(({ node }) => node === change.node)) {
+      const cause = `the leader's configuration lists ${change.node} as an observer, so it would be added again`;
+      return {
+        code: "bad-configuration",
+        why: `${cause}. Remove it from the voters' files and restart them first`,
+      };
+    }
+    return undefined;
+  }
+
+  /** @returns the members to propose, unless the log has them or it is too early to tell. @throws LogError */
+  private plan(change: MembersChange): readonly Member[] | "committed" | "wait" {
+    const membersView = this.membersView();
+    try {
+      const next = changedMembers(membersView, change);
+      if (next !== membersView.members) return next;
+      return this.options.view.isChanging ? "wait" : "committed";
+    } catch (error) {
+      if (error instanceof LogError && error.code === "no-quorum" && this.awaitsFirstResponse())
+        return "wait";
+      throw error;
+    }
+  }
+
+  /** @returns false if this node has stopped leading, which the caller reports instead. @throws as `checkRemoval`. */
+  private *checkCopies(node: NodeId): Task<boolean> {
+    try {
+      yield* this.options.checkRemoval(node);
+      return true;
+    } catch (error) {
+      const fault = asFault(error);
+      if (this.stopped || !this.options.isLeader()) return false;
+      throw fault;
+    }
+  }
+
+  /** Waits until the entry is committed or rejected. @returns whether anything was proposed. */
+  private proposeAndWait(members: readonly Member[]): Task<boolean> {
+    return wait<boolean>((done) => {
+      if (!this.propose(members, () => done(undefined, true))) done(undefined, false);
+    });
   }
 
   /** A new leader does not know yet which members are reachable. */
@@ -287,13 +340,12 @@ export class MembershipChanger {
   }
 
   /** A leader does not remove itself: it transfers leadership, and the new leader removes it. */
-  private transferAndLeave(fail: (code: FaultCode, why: string) => void): void {
+  private *transferAndLeave(): Task<Refusal> {
     const { bestTransferee: transferee } = this.options.view;
     if (transferee === "")
-      return fail("no-quorum", "no other node has caught up enough to take over as leader");
-    this.options.transfer(transferee, () =>
-      fail("not-leader", `${transferee} was asked to take over as leader and remove this node`),
-    );
+      return { code: "no-quorum", why: "no other node has caught up enough to take over as leader" };
+    yield* wait<void>((done) => this.options.transfer(transferee, () => done(undefined, undefined)));
+    return { code: "not-leader", why: `${transferee} was asked to take over as leader and remove this node` };
   }
 
   stop(): void {
