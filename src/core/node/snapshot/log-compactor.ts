@@ -1,11 +1,13 @@
 import { type EntryContent, emptyLogEnd, type LogEnd } from "../../base/entry.ts";
 import { type FaultCode, LogError } from "../../base/errors.ts";
-import { type Done, runTask } from "../../base/task.ts";
+import { type Done, runTask, type Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
 import type { CommitLog } from "../../commitlog/commit-log.ts";
 import { changeContent, type GroupChange } from "../../commitlog/group-entry.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { isFull } from "../../io/disk.ts";
+import { rethrowBug } from "../../io/faults.ts";
+import { pause } from "../../io/pause.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
@@ -42,6 +44,14 @@ export interface LogCompactorOptions {
   /** Saves the directory's format version. Calls `refused` if the disk is full. */
   saveFormat(version: number, refused: () => void): void;
 }
+
+/**
+ * The progress of an operator's trim. It only moves forward, so a trim requests at most one snapshot.
+ * - `started`: it may still request a snapshot.
+ * - `needs-no-snapshot`: it has requested one, or has found one after its index.
+ * - `start-proposed`: it has proposed a new start, so its outcome is unknown if it fails.
+ */
+type TrimStage = "started" | "needs-no-snapshot" | "start-proposed";
 
 /** How often an operator's trim request checks its progress. */
 const trimPollInterval: Micros = 20 * millisecond;
@@ -170,54 +180,56 @@ export class LogCompactor {
     if (joined !== undefined) return void joined.push(done);
     const waiting = [done];
     this.trims.set(before, waiting);
-    this.runTrim(before, (error, first) => {
+    runTask(this.runTrim(before), (error, first = 0) => {
+      rethrowBug(error);
       this.trims.delete(before);
       this.trimRequests -= waiting.length;
       for (const one of waiting) one(error, first);
     });
   }
 
-  private runTrim(before: number, done: Done<number>): void {
-    let [requested, moved] = [false, false];
+  /** @returns the log's first index. */
+  private *runTrim(before: number): Task<number> {
+    const { clock, commitLog, store } = this.options;
+    let stage: TrimStage = "started";
+    // Another leader may still commit the new start.
+    const errorOf = (code: FaultCode, why: string): LogError =>
+      new LogError(code, why, stage === "start-proposed" ? { retry: "unknown" } : {});
     this.diskFull = false;
     this.applied();
-    const check = (): void => {
-      const { clock, commitLog, store } = this.options;
-      // Another leader may still commit the new start.
-      const fail = (code: FaultCode, why: string): void =>
-        done(new LogError(code, why, moved ? { retry: "unknown" } : {}), 0);
-      if (this.stopped) return fail("stopping", "the node is stopping");
-      if (!this.options.isReadyLeader()) return fail("not-leader", "only the leader moves the log's start");
+    for (;;) {
+      if (this.stopped) throw errorOf("stopping", "the node is stopping");
+      if (!this.options.isReadyLeader()) throw errorOf("not-leader", "only the leader moves the log's start");
       const { start, format } = commitLog;
       if (format < trimmedFormatVersion && !this.options.allSupport(trimmedFormatVersion))
-        return fail(
+        throw errorOf(
           "unavailable",
           "not all members have confirmed that they support trimmed logs: one is down, runs version 0.1, or has compatibleWith=0.1",
         );
       const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;
       const snapshot = store.snapshots.all.findLast(({ end }) => end.index < before);
       // With a snapshot at or after the index, another one would serve neither this trim nor the next.
-      requested ||= store.snapshots.all.some(({ end }) => end.index >= before);
+      if (stage === "started" && store.snapshots.all.some(({ end }) => end.index >= before))
+        stage = "needs-no-snapshot";
       if (format < trimmedFormatVersion) {
         if (!this.proposing) this.propose({ kind: "format", version: trimmedFormatVersion });
       } else if (start.index + 1 >= before && this.options.format() >= trimmedFormatVersion) {
         // Nothing is left to delete, so the snapshot that another trim may be writing does not matter.
-        return done(undefined, start.index + 1);
+        return start.index + 1;
       } else if (ready && snapshot !== undefined && snapshot.end.index > start.index) {
-        moved = true;
+        stage = "start-proposed";
         this.propose({ kind: "start", before: snapshot.end });
-      } else if (ready && !requested && !moved && start.index + 1 < before) {
-        requested = true;
+      } else if (ready && stage === "started") {
+        stage = "needs-no-snapshot";
         this.propose({ kind: "point", at: clock.wall() });
       } else if (this.diskFull && !this.writing)
-        return fail(
+        throw errorOf(
           "disk-full",
           "the disk is full, and its reserve is too small for the snapshot that a trim needs",
         );
-      else if (ready) return done(undefined, start.index + 1);
-      clock.at(clock.monotonic() + trimPollInterval, check);
-    };
-    check();
+      else if (ready) return start.index + 1;
+      yield* pause(clock, trimPollInterval);
+    }
   }
 
   // ---- On every node
