@@ -12,6 +12,7 @@ import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../../core/b
 import type { LockChange } from "../../../../core/broker/state/lock-table.ts";
 import type { Adoption, Take } from "../../../../core/broker/state/takes.ts";
 import type { Abort, Checks } from "../../../../core/broker/state/transaction-table.ts";
+import { entryKinds } from "./codes.ts";
 import { type Fields, parse } from "./frames.ts";
 import { hash, type Message, readMessage } from "./messages.ts";
 
@@ -40,7 +41,7 @@ export type Command =
 export function readCommand(body: Uint8Array): Command {
   const content = body.subarray(1);
   switch (body[0]) {
-    case 1: {
+    case entryKinds.message: {
       const start = 3 + getU16(body, 1);
       return {
         kind: "message",
@@ -48,43 +49,43 @@ export function readCommand(body: Uint8Array): Command {
         message: readMessage(body.slice(start)),
       };
     }
-    case 2:
+    case entryKinds.topic:
       return { kind: "topic", topic: parse(content) };
-    case 3:
+    case entryKinds.offsets:
       return { kind: "offsets", offsets: parse(content) };
-    case 4:
+    case entryKinds.take:
       return { kind: "take", take: parse(content) };
-    case 5:
+    case entryKinds.receipt:
       return { kind: "receipt", receipt: parse(content) };
-    case 6:
+    case entryKinds.deleteTopic:
       return { kind: "deleteTopic", name: parse(content) };
-    case 7:
+    case entryKinds.expire:
       return { kind: "expire", before: parse(content) };
-    case 8:
+    case entryKinds.upgradeToTwo:
       return { kind: "upgrade", format: 2 };
-    case 11:
+    case entryKinds.upgradeToThree:
       return { kind: "upgrade", format: 3 };
-    case 12:
+    case entryKinds.upgradeToFour:
       return { kind: "upgrade", format: 4 };
-    case 14:
+    case entryKinds.acknowledgements:
       return { kind: "acknowledgements", receipts: parse(content) };
-    case 13:
+    case entryKinds.adoption:
       return { kind: "adoption", adoption: parse(content) };
-    case 9:
+    case entryKinds.trim:
       return { kind: "trim", trim: parse(content) };
-    case 10:
+    case entryKinds.postpone:
       return { kind: "postpone", postponement: parse(content) };
-    case 16:
+    case entryKinds.groups:
       return { kind: "groups", update: parse(content) };
-    case 17:
+    case entryKinds.deleteGroup:
       return { kind: "deleteGroup", group: parse(content) };
-    case 18:
+    case entryKinds.reset:
       return { kind: "reset", reset: parse(content) };
-    case 20:
+    case entryKinds.abort:
       return { kind: "abort", ...parse<Abort>(content) };
-    case 21:
+    case entryKinds.checks:
       return { kind: "checks", ...parse<Checks>(content) };
-    case 23:
+    case entryKinds.locks:
       return { kind: "locks", ...parse<LockChange>(content) };
     default:
       return { kind: "barrier" };

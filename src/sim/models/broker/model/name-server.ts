@@ -1,6 +1,7 @@
 import { type Micros, second } from "../../../../core/base/units.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
+import { codes, permissionBits } from "./codes.ts";
 import { type Frame, parse } from "./frames.ts";
 import type { Expected } from "./responses.ts";
 
@@ -70,7 +71,7 @@ export class NameServerModel {
     const { topic = "", cluster, brokerAddr = "", brokerName = "" } = request.fields;
     this.expire();
     const topicsOf = (names: Iterable<string>): Expected => ({
-      code: 0,
+      code: codes.success,
       json: {
         topicList: [...new Set([...names].flatMap((name) => [...(this.tables.get(name)?.keys() ?? [])]))],
       },
@@ -80,7 +81,7 @@ export class NameServerModel {
         return this.register(connection, request);
       case requests.unregisterBroker:
         if (this.members.get(brokerAddr)?.name === brokerName) this.drop(brokerAddr);
-        return { code: 0 };
+        return { code: codes.success };
       case requests.getClusterInfo:
         return this.clusterInfo("quorumlogGroupIds" in request.fields);
       case requests.getRouteOfTopic:
@@ -95,16 +96,16 @@ export class NameServerModel {
         const count = String((isKnown && this.tables.get(brokerName)?.size) || 0);
         this.wiped.delete(brokerName);
         if (request.code === requests.addWritePermission)
-          return { code: 0, fields: { addTopicCount: count } };
+          return { code: codes.success, fields: { addTopicCount: count } };
         if (isKnown) this.wiped.add(brokerName);
-        return { code: 0, fields: { wipeTopicCount: count } };
+        return { code: codes.success, fields: { wipeTopicCount: count } };
       }
       case requests.deleteTopicInNameService:
         for (const name of this.apache)
           this.tables.set(name, new Map([...(this.tables.get(name) ?? [])].filter(([one]) => one !== topic)));
-        return { code: 0 };
+        return { code: codes.success };
       default:
-        return { code: 3 };
+        return { code: codes.unknownRequest };
     }
   }
 
@@ -133,13 +134,14 @@ export class NameServerModel {
       (other) => groupId && other.groupId && other.groupId !== groupId,
     );
     const heardSince = this.clock.monotonic() - 10 * second;
-    if (rivals.some((rival) => rival.address !== address && rival.at > heardSince)) return { code: 1 };
+    if (rivals.some((rival) => rival.address !== address && rival.at > heardSince))
+      return { code: codes.systemError };
     for (const rival of rivals) this.drop(rival.address);
     if (this.members.get(address)?.name !== name) this.drop(address);
     if (id === 0) {
       const { topicConfigTable, dataVersion } = parse<RegistrationBody>(body).topicConfigSerializeWrapper;
       const term = dataVersion?.stateVersion ?? 0;
-      if (term < (this.terms.get(name) ?? 0)) return { code: 1 };
+      if (term < (this.terms.get(name) ?? 0)) return { code: codes.systemError };
       const previous = this.leaderOf(name);
       if (previous !== undefined && previous !== address) this.members.delete(previous);
       this.terms.set(name, term);
@@ -159,7 +161,7 @@ export class NameServerModel {
       connection,
       at: this.clock.monotonic(),
     });
-    return { code: 0 };
+    return { code: codes.success };
   }
 
   private describe(brokerName: string) {
@@ -175,7 +177,7 @@ export class NameServerModel {
       clusterAddrTable[cluster] = [...(clusterAddrTable[cluster] ?? []), brokerName];
     const brokerAddrTable = Object.fromEntries(groups.map((one) => [one.brokerName, one]));
     return {
-      code: 0,
+      code: codes.success,
       fields: this.groupIds(wantsIds ? groups : []),
       json: { brokerAddrTable, clusterAddrTable },
     };
@@ -198,20 +200,20 @@ export class NameServerModel {
       return [
         {
           brokerName,
-          perm: this.wiped.has(brokerName) ? perm & 5 : perm,
+          perm: this.wiped.has(brokerName) ? perm & (permissionBits.read | permissionBits.inherit) : perm,
           readQueueNums,
           writeQueueNums,
           topicSysFlag,
         },
       ];
     });
-    if (queueDatas.length === 0) return { code: 17 };
+    if (queueDatas.length === 0) return { code: codes.noTopic };
     const brokerDatas = queueDatas.map(({ brokerName }) => {
       const [group, [first]] = [this.describe(brokerName), this.membersOf(brokerName)];
       const alias = first?.alias === undefined ? {} : { [first.alias]: first.address };
       return { ...group, brokerAddrs: { ...alias, ...group.brokerAddrs } };
     });
     const fields = this.groupIds(wantsIds ? queueDatas : []);
-    return { code: 0, fields, json: { brokerDatas, queueDatas, filterServerTable: {} } };
+    return { code: codes.success, fields, json: { brokerDatas, queueDatas, filterServerTable: {} } };
   }
 }

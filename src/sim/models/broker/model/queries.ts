@@ -1,5 +1,6 @@
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { Topic } from "../../../../core/broker/state/entries.ts";
+import { codes } from "./codes.ts";
 import type { Frame } from "./frames.ts";
 import { type Expected, noTopic, offsetResponse } from "./responses.ts";
 import { type Queue, type Queued, retained, type StateModel } from "./state.ts";
@@ -94,21 +95,21 @@ export function query(
           : offsetByTime(queue, Number(timestamp), now),
       );
     case requests.getEarliestStoreTime:
-      return { code: 0, fields: { timestamp: String(queue.all[queue.first]?.time ?? -1) } };
+      return { code: codes.success, fields: { timestamp: String(queue.all[queue.first]?.time ?? -1) } };
     case requests.getTopicConfig:
-      return known === undefined ? noTopic : { code: 0, json: configOf(known) };
+      return known === undefined ? noTopic : { code: codes.success, json: configOf(known) };
     case requests.getAllTopicConfig: {
       const topicConfigTable = Object.fromEntries(
         [...state.topics].map(([name, one]) => [name, configOf(one)]),
       );
-      return { code: 0, json: { topicConfigTable } };
+      return { code: codes.success, json: { topicConfigTable } };
     }
     case requests.getGroupsOfTopic: {
       const groupList = [...new Set(readers().flatMap((one) => (one.topic === topic ? [one.group] : [])))];
-      return { code: 0, json: { groupList } };
+      return { code: codes.success, json: { groupList } };
     }
     case requests.getTopicsOfGroup:
-      return { code: 0, json: { topicList: topicsOfGroup() } };
+      return { code: codes.success, json: { topicList: topicsOfGroup() } };
     case requests.getTopicStats: {
       const offsetTable = table(state.readQueues(topic), (one) => ({
         minOffset: one.first,
@@ -117,13 +118,13 @@ export function query(
       }));
       return known === undefined
         ? noTopic
-        : { code: 0, json: { offsetTable, topicPutTps: rates.put(topic) } };
+        : { code: codes.success, json: { offsetTable, topicPutTps: rates.put(topic) } };
     }
     case requests.getConsumeStats: {
       const topics = topicsOfGroup().filter((name) => topic === "" || name === topic);
       const queues = topics.flatMap((name) => state.readQueues(name));
       return {
-        code: 0,
+        code: codes.success,
         json: {
           consumeTps: rates.get(group, topics),
           offsetTable: table(queues, (one) => progressOf(state, group, one)),

@@ -1,5 +1,6 @@
 import { looseJson } from "../../../../core/broker/protocol/loose-json.ts";
 import { codeName } from "../describe.ts";
+import { codes } from "./codes.ts";
 import { difference } from "./difference.ts";
 import { decodeText, type Fields, type Frame } from "./frames.ts";
 import { type Message, readMessages } from "./messages.ts";
@@ -14,13 +15,16 @@ export interface Expected {
   readonly hasAnyBody?: true;
 }
 
-export const success: Expected = { code: 0 };
-export const outcomeUnknown: Expected = { code: 1, fields: { outcome: "unknown" } };
-export const notServing: Expected = { code: 14 };
-export const forbidden: Expected = { code: 16 };
-export const noTopic: Expected = { code: 17 };
-export const staleReceipt: Expected = { code: 24 };
-export const offsetResponse = (offset: number): Expected => ({ code: 0, fields: { offset: String(offset) } });
+export const success: Expected = { code: codes.success };
+export const outcomeUnknown: Expected = { code: codes.systemError, fields: { outcome: "unknown" } };
+export const notServing: Expected = { code: codes.notServing };
+export const forbidden: Expected = { code: codes.forbidden };
+export const noTopic: Expected = { code: codes.noTopic };
+export const staleReceipt: Expected = { code: codes.staleReceipt };
+export const offsetResponse = (offset: number): Expected => ({
+  code: codes.success,
+  fields: { offset: String(offset) },
+});
 
 /** The order of a list of names carries no meaning. */
 const withSortedNames = (value: unknown): unknown =>

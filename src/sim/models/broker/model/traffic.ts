@@ -1,4 +1,5 @@
 import { type Micros, second } from "../../../../core/base/units.ts";
+import { codes } from "./codes.ts";
 import type { Expected } from "./responses.ts";
 
 /** The sends that one broker process has stored, by topic. */
@@ -25,12 +26,12 @@ export class Traffic {
 
   /** The response to a request for `TOPIC_PUT_NUMS`. */
   view(topic: string, now: Micros): Expected {
-    if (!this.sends.has(topic)) return { code: 1 };
+    if (!this.sends.has(topic)) return { code: codes.systemError };
     const json = {
       statsMinute: this.over(topic, now, 10, 6),
       statsHour: this.over(topic, now, 600, 6),
       statsDay: this.over(topic, now, 3_600, 24),
     };
-    return { code: 0, json };
+    return { code: codes.success, json };
   }
 }

@@ -1,4 +1,5 @@
 import type { Decision, Pending } from "../../../../core/broker/state/transaction-table.ts";
+import { messageFlags } from "./codes.ts";
 import { type Message, type Properties, withProperties } from "./messages.ts";
 
 export interface Transaction extends Pending {
@@ -45,7 +46,7 @@ export class TransactionsModel {
 
 export function startsTransaction(properties: Properties, sysFlag: number, reconsumed: number): boolean {
   if (reconsumed > 0 && "DELAY" in properties) return false;
-  return properties["TRAN_MSG"] === "true" || (sysFlag & 0xc) === 4;
+  return properties["TRAN_MSG"] === "true" || (sysFlag & messageFlags.transaction) === messageFlags.prepared;
 }
 
 /** A half message as it is committed or discarded, apart from its store time and host. */

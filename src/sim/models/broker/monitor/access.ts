@@ -1,5 +1,6 @@
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import { allows, mayRead, rightsByAccount } from "../model/access.ts";
+import { codes, decisions } from "../model/codes.ts";
 import type { Frame } from "../model/frames.ts";
 import { forPull, readMessages } from "../model/messages.ts";
 import { forbidden, mismatch } from "../model/responses.ts";
@@ -24,7 +25,7 @@ export function expectDenial(
   const rights = rightsByAccount.get(fields["AccessKey"] ?? "");
   if (rights === undefined) return undefined;
   if (allows(rights, request) !== true) return forbidden;
-  if (code === requests.endTransaction && isServed && fields["commitOrRollback"] !== "0") {
+  if (code === requests.endTransaction && isServed && fields["commitOrRollback"] !== decisions.unknown) {
     const topic = transactionIn(context, fields)?.topic;
     return topic === undefined || rights.publishes(topic) ? undefined : forbidden;
   }
@@ -39,7 +40,7 @@ export function expectDenial(
   return {
     ...read,
     check: (response, isLate) =>
-      response.code === 1 ? read.check(response, isLate) : mismatch(response, forbidden),
+      response.code === codes.systemError ? read.check(response, isLate) : mismatch(response, forbidden),
   };
 }
 

@@ -12,6 +12,7 @@ import {
   sharedProgressFormatVersion,
 } from "../../../../core/storage/format/format.ts";
 import { aboutGroup, groupName } from "../describe.ts";
+import { codes, decisions } from "../model/codes.ts";
 import { type Command, plainTopic, topicExtras } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
@@ -419,7 +420,8 @@ export class BrokerMonitor implements ServerModel {
     }
     if (this.diverted.has(request)) return;
     // One-way commits have no response, so the responses give only a lower bound.
-    if (response.code !== 604 || request.fields["commitOrRollback"] !== "8") return;
+    if (response.code !== codes.illegalOperation || request.fields["commitOrRollback"] !== decisions.commit)
+      return;
     this.refusedCommits += 1;
     if (this.service.broker.transactions.refusedCommits < this.refusedCommits)
       this.fail("broker-state", [aboutGroup], "a refused commit is not counted");
@@ -471,7 +473,7 @@ export class BrokerMonitor implements ServerModel {
       }),
     );
     const ifAbsent = updates[0]?.["ifAbsent"] === "true";
-    const existed = { code: 0, fields: { existed: "true" } };
+    const existed = { code: codes.success, fields: { existed: "true" } };
     if (ifAbsent && topics.some(({ name }) => state.topics.has(name))) return existed;
     if (state.format === 1 && topics.some((topic) => "order" in topic || "attributes" in topic))
       return notServing;
@@ -480,7 +482,7 @@ export class BrokerMonitor implements ServerModel {
       const former = state.topics.get(topic.name) ?? topic;
       if (state.format < 4 && (topic.readQueues < former.readQueues || isRemapped(former, topic)))
         return notServing;
-      if (isUnsafe(state, topic)) return { code: 604 };
+      if (isUnsafe(state, topic)) return { code: codes.illegalOperation };
     }
     const commands = topics.map(
       (topic, at): Command => ({
@@ -493,7 +495,7 @@ export class BrokerMonitor implements ServerModel {
     );
     return afterWrite(this.write(...commands), (stored) => {
       if (stored.some(({ outcome, isReported }) => isReported && outcome === "stale"))
-        return ifAbsent ? existed : { code: 604 };
+        return ifAbsent ? existed : { code: codes.illegalOperation };
       return stored.every(({ isReported }) => isReported) ? success : outcomeUnknown;
     });
   }
@@ -544,9 +546,9 @@ export class BrokerMonitor implements ServerModel {
     if (ofConsumers !== undefined) return ofConsumers;
     switch (code) {
       case requests.getBrokerRuntimeInfo:
-        return { code: 0, json: { table: this.sends.statistics } };
+        return { code: codes.success, json: { table: this.sends.statistics } };
       case requests.getSystemTopicsOfBroker:
-        return { code: 0, json: { topicList: ["TBW102", ...context.messaging.systemTopics] } };
+        return { code: codes.success, json: { topicList: ["TBW102", ...context.messaging.systemTopics] } };
       case requests.viewStatistics:
         return this.sends.puts.view(fields["statsKey"] ?? "", context.monotonic());
       case requests.sendMessage:
@@ -576,7 +578,7 @@ export class BrokerMonitor implements ServerModel {
         return expectFilterCheck(context, request);
       case requests.searchOffsetByTime:
       case requests.getConsumeStats:
-        return expectIndexed(context, this.query(request) ?? { code: 3 });
+        return expectIndexed(context, this.query(request) ?? { code: codes.unknownRequest });
       case requests.viewMessageById:
         return expectView(context, Number(fields["offset"]));
       case requests.queryConsumeQueue:
@@ -596,7 +598,7 @@ export class BrokerMonitor implements ServerModel {
         return afterWrite(write, receiptResponse);
       }
       case requests.ackMessages: {
-        if (context.state().format < 4) return { code: 3 };
+        if (context.state().format < 4) return { code: codes.unknownRequest };
         const texts = (fields["receipts"] ?? "").split(" ");
         const receipts = texts.map((extraInfo) => receiptIn(context, { ...fields, extraInfo }));
         const write = this.write({ kind: "acknowledgements", receipts });
@@ -605,7 +607,7 @@ export class BrokerMonitor implements ServerModel {
         return afterWrite(write, ([entry]) => {
           if (entry?.isReported !== true) return outcomeUnknown;
           const stale = texts.filter((_, at) => !(entry.outcome as readonly boolean[])[at]);
-          return { code: 0, fields: { stale: stale.join(" ") } };
+          return { code: codes.success, fields: { stale: stale.join(" ") } };
         });
       }
       case requests.changeInvisibleTime: {
@@ -618,7 +620,7 @@ export class BrokerMonitor implements ServerModel {
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
       }
       case requests.listParkedLeases:
-        return { code: 0, hasAnyBody: true };
+        return { code: codes.success, hasAnyBody: true };
       case requests.createTopic:
         return this.expectTopics([fields]);
       case requests.createTopics: {
@@ -633,10 +635,10 @@ export class BrokerMonitor implements ServerModel {
       }
       case requests.deleteTopicInBroker:
         return topic === "TBW102"
-          ? { code: 1 }
+          ? { code: codes.systemError }
           : afterWrite(this.write({ kind: "deleteTopic", name: topic }));
       default:
-        return this.query(request) ?? { code: 3 };
+        return this.query(request) ?? { code: codes.unknownRequest };
     }
   }
 }

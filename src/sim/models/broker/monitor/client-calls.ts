@@ -2,6 +2,7 @@ import { second } from "../../../../core/base/units.ts";
 import { aboutConsumerGroup } from "../../../../core/broker/objects.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import { codeName, groupName, requestName } from "../describe.ts";
+import { codes } from "../model/codes.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
 import { forRemoting, readMessages } from "../model/messages.ts";
@@ -44,8 +45,8 @@ export class ClientCallModel {
     return {
       check: (response, isLate) => {
         const { sentAt, result } = call;
-        if (response.code === 207 && isOverdue()) return undefined;
-        if (result === "disconnected") return mismatch(response, { code: 1 });
+        if (response.code === codes.consumerTimeout && isOverdue()) return undefined;
+        if (result === "disconnected") return mismatch(response, { code: codes.systemError });
         if (result !== undefined)
           return (
             difference("code", response.code, result.code) ?? difference("body", response.body, result.body)
@@ -56,7 +57,7 @@ export class ClientCallModel {
             : `code ${codeName(response.code)} was sent before the consumer responded`;
         const isMissing = isRead && (!history.messages.has(offset) || log.hasFailedSince(failures, offset));
         return isMissing || isLate || this.target(request) === undefined
-          ? mismatch(response, { code: 1 })
+          ? mismatch(response, { code: codes.systemError })
           : "the consumer was not asked";
       },
       mayWait: () => (call.sentAt === undefined ? log.reads > 0 : call.result === undefined && !isOverdue()),

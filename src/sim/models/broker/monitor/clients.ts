@@ -1,5 +1,6 @@
 import { second } from "../../../../core/base/units.ts";
 import { aboutConsumerGroup } from "../../../../core/broker/objects.ts";
+import { codes } from "../model/codes.ts";
 import { type Fields, type Frame, oneWayFlag } from "../model/frames.ts";
 import type { Expected } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
@@ -175,12 +176,16 @@ export class ClientModel {
 
   list(group: string): Expected {
     const consumerIdList = this.consumers(group).map(({ clientID }) => clientID);
-    return consumerIdList.length === 0 ? { code: 1 } : { code: 0, json: { consumerIdList } };
+    return consumerIdList.length === 0
+      ? { code: codes.systemError }
+      : { code: codes.success, json: { consumerIdList } };
   }
 
   producerConnections(group: string): Expected {
     const connectionSet = this.producers(group).map(connectionOf);
-    return connectionSet.length === 0 ? { code: 1 } : { code: 0, json: { connectionSet } };
+    return connectionSet.length === 0
+      ? { code: codes.systemError }
+      : { code: codes.success, json: { connectionSet } };
   }
 
   allProducers(): Expected {
@@ -191,18 +196,18 @@ export class ClientModel {
       const row = { ...rest, remoteIP: `/${clientAddr}`, lastUpdateTimestamp };
       data[member.group] = [...(data[member.group] ?? []), row];
     }
-    return { code: 0, json: { data } };
+    return { code: codes.success, json: { data } };
   }
 
   connections(group: string): Expected {
     const members = this.consumers(group);
     const newest = members.at(-1)?.data;
-    if (newest === undefined) return { code: 206 };
+    if (newest === undefined) return { code: codes.groupOffline };
     const { consumeType, messageModel, consumeFromWhere } = newest;
     const subscriptionTable = Object.fromEntries(this.subscriptions(group));
     const connectionSet = members.map(connectionOf);
     return {
-      code: 0,
+      code: codes.success,
       json: { connectionSet, consumeType, messageModel, consumeFromWhere, subscriptionTable },
     };
   }

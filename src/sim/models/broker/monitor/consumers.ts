@@ -1,6 +1,7 @@
 import { aboutSubscription } from "../../../../core/broker/objects.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { OffsetCommit } from "../../../../core/broker/state/entries.ts";
+import { codes } from "../model/codes.ts";
 import { plainTopic } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
@@ -57,7 +58,10 @@ export class ConsumerModel {
       case requests.getAllProducers:
         return clients.allProducers();
       case requests.getSubscription:
-        return { code: 0, json: { group, topic, subscriptionData: clients.subscriptions(group).get(topic) } };
+        return {
+          code: codes.success,
+          json: { group, topic, subscriptionData: clients.subscriptions(group).get(topic) },
+        };
       case requests.getConsumerRunningInfo:
       case requests.consumeDirectly:
         return this.calls.expect(request);
@@ -89,7 +93,7 @@ export class ConsumerModel {
     const { group: retried, consumerGroup: group = retried ?? "", topic = "" } = fields;
     const settings = settingsOf(context, group);
     groups.use([group]);
-    if (!groups.admits(group)) return { code: 26 };
+    if (!groups.admits(group)) return { code: codes.noGroup };
     if (code === requests.updateConsumerOffset)
       return this.isStale(link, fields) && Number(fields["commitOffset"]) > 0
         ? success
@@ -146,12 +150,15 @@ export class ConsumerModel {
     const reset = state.resets.get(`${group}/${topic}/${queue}`)?.offset;
     if (reset !== undefined) {
       const next = offsetFields(state.queue(topic, queue), reset);
-      if (Number(queueOffset) !== reset) return { code: 21, fields: next };
-      return this.commit({ ...fields, commitOffset: String(reset) }, false, { code: 20, fields: next });
+      if (Number(queueOffset) !== reset) return { code: codes.pullOffsetMoved, fields: next };
+      return this.commit({ ...fields, commitOffset: String(reset) }, false, {
+        code: codes.pullAgain,
+        fields: next,
+      });
     }
     const restart = state.committed(group, topic, queue) ?? state.queue(topic, queue).first;
     if (isStale && Number(queueOffset) > restart)
-      return { code: 21, fields: offsetFields(state.queue(topic, queue), restart) };
+      return { code: codes.pullOffsetMoved, fields: offsetFields(state.queue(topic, queue), restart) };
     if (Number(sysFlag) % 2 === 1 && offset >= 0 && offset !== state.committed(group, topic, queue))
       this.commit(fields, true);
     return undefined;
@@ -173,7 +180,7 @@ export class ConsumerModel {
       .filter(({ name }) => !state.topics.has(name) && state.admitsTopic(name));
     if (missing.length > 0)
       context.log.immediate.push({ commands: () => missing.map((topic) => ({ kind: "topic", topic })) });
-    return { code: 0, fields: { IS_SUPPORT_HEART_BEAT_V2: "false", IS_SUB_CHANGE: "true" } };
+    return { code: codes.success, fields: { IS_SUPPORT_HEART_BEAT_V2: "false", IS_SUB_CHANGE: "true" } };
   }
 
   private commit(
@@ -219,7 +226,7 @@ export class ConsumerModel {
   }: Fields): Expectation {
     const { context, batch } = this;
     if (batch !== undefined && batch.write.isProposed !== true) context.log.immediate.push(batch.write);
-    return afterConfirmation(context, [0, 22], () => {
+    return afterConfirmation(context, [codes.success, codes.notFound], () => {
       const [state, queue] = [context.state(), Number(queueId)];
       const [committed, { first, all }] = [state.committed(group, topic, queue), state.queue(topic, queue)];
       const popped = state.format < 4 ? undefined : state.subscription(group, topic);
@@ -229,7 +236,9 @@ export class ConsumerModel {
         return offsetResponse(Math.min(Math.max(first, next), ...open.map(({ offset }) => offset)));
       if (committed !== undefined) return offsetResponse(committed);
       const isOld = first > 0 || all.length > context.history.capacity.youngQueueMax;
-      return isOld || all.length === 0 || setZeroIfNotFound === "false" ? { code: 22 } : offsetResponse(0);
+      return isOld || all.length === 0 || setZeroIfNotFound === "false"
+        ? { code: codes.notFound }
+        : offsetResponse(0);
     });
   }
 

@@ -1,6 +1,7 @@
 import type { Micros } from "../../../../core/base/units.ts";
 import type { MessagingSettings } from "../../../../core/broker/messaging-settings.ts";
 import { codeName } from "../describe.ts";
+import { codes } from "../model/codes.ts";
 import { type Expected, mismatch, outcomeUnknown, staleReceipt, success } from "../model/responses.ts";
 import type { StateModel } from "../model/state.ts";
 import type { ClientModel } from "./clients.ts";
@@ -80,7 +81,7 @@ export function receiptResponse([entry]: readonly Stored[]): Expected {
  */
 export function afterConfirmation(
   context: MonitorContext,
-  codes: number | readonly number[],
+  lateCodes: number | readonly number[],
   respond: () => Expected,
 ): Pending {
   const [latest, confirmed, failed] = [
@@ -90,10 +91,10 @@ export function afterConfirmation(
   ];
   return {
     check: (response, isLate) => {
-      if (response.code === 14 && context.failedReadIndexes() > failed) return undefined;
+      if (response.code === codes.notServing && context.failedReadIndexes() > failed) return undefined;
       if (context.applied() < latest || context.confirmations() === confirmed)
         return `code ${codeName(response.code)} was sent without a confirmation of leadership`;
-      return isLate && [codes].flat().includes(response.code) ? undefined : mismatch(response, respond());
+      return isLate && [lateCodes].flat().includes(response.code) ? undefined : mismatch(response, respond());
     },
     mayWait: () => context.isConfirming(),
   };

@@ -1,4 +1,5 @@
 import type { Scan } from "../../../../core/broker/state/takes.ts";
+import { codes, pullFlags } from "../model/codes.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
 import {
   countThatFits,
@@ -13,8 +14,8 @@ import { marksOf, type Queue } from "../model/state.ts";
 import type { Subscription } from "./clients.ts";
 import type { MonitorContext } from "./context.ts";
 
-export const invalidFilter: Expected = { code: 23 };
-const sqlDisabled: Expected = { code: 1 };
+export const invalidFilter: Expected = { code: codes.invalidFilter };
+const sqlDisabled: Expected = { code: codes.systemError };
 
 export function expectFilterCheck({ messaging }: MonitorContext, { body }: Frame): Expected {
   const { subString, expressionType } = parse<{ subscriptionData: Subscription }>(body).subscriptionData;
@@ -28,12 +29,13 @@ export function pullFilter(
   { sysFlag, subscription, expressionType, subVersion }: Fields,
   subscribed: Subscription | undefined,
 ): { readonly filter: MessageFilter } | Expected {
-  const isIncluded = (Number(sysFlag) & 4) !== 0;
+  const isIncluded = (Number(sysFlag) & pullFlags.includesExpression) !== 0;
   const isBare = [subscription, expressionType, subVersion, subscribed].every((given) => given === undefined);
   const applied = isIncluded || isBare ? { subString: subscription, expressionType } : subscribed;
-  if ((Number(sysFlag) & 8) !== 0) return invalidFilter;
-  if (applied === undefined) return { code: 24 };
-  if (!isIncluded && Number(subVersion) > Number(subscribed?.subVersion)) return { code: 25 };
+  if ((Number(sysFlag) & pullFlags.usesClassFilter) !== 0) return invalidFilter;
+  if (applied === undefined) return { code: codes.noSubscription };
+  if (!isIncluded && Number(subVersion) > Number(subscribed?.subVersion))
+    return { code: codes.staleSubscription };
   if (applied.expressionType === "SQL92" && !messaging.isPropertyFilterEnabled) return sqlDisabled;
   const filter = filterFor(applied.subString, applied.expressionType);
   return filter === undefined ? invalidFilter : { filter };

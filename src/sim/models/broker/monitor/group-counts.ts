@@ -1,3 +1,4 @@
+import { codes } from "../model/codes.ts";
 import type { Expected } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 
@@ -37,5 +38,5 @@ export function expectCounts(context: MonitorContext, topic: string): Expected {
       isStopped: waiting > 0 && openIn(group, topic) >= limit,
     };
   });
-  return { code: 0, json: { counts, isTruncated: false } };
+  return { code: codes.success, json: { counts, isTruncated: false } };
 }

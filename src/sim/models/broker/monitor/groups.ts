@@ -1,5 +1,6 @@
 import type { GroupSettings } from "../../../../core/broker/consume/group-settings.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
+import { codes } from "../model/codes.ts";
 import type { Command } from "../model/commands.ts";
 import { type Frame, parse } from "../model/frames.ts";
 import { customized, existingGroups, withDefaults } from "../model/groups.ts";
@@ -70,10 +71,13 @@ export class ConsumerGroupModel {
     const configOf = (groupName: string) => ({ groupName, ...settingsOf(context, groupName) });
     const { group = "", groupName: name = "", cleanOffset } = fields;
     if (code === requests.getConsumerGroup)
-      return this.admits(group) ? { code: 0, json: configOf(group) } : { code: 26 };
+      return this.admits(group) ? { code: codes.success, json: configOf(group) } : { code: codes.noGroup };
     if (code === requests.getAllConsumerGroups) {
       const rows = [...groupsOf(context).keys()].map((one) => [one, configOf(one)]);
-      return { code: 0, json: { subscriptionGroupTable: Object.fromEntries(rows), forbiddenTable: {} } };
+      return {
+        code: codes.success,
+        json: { subscriptionGroupTable: Object.fromEntries(rows), forbiddenTable: {} },
+      };
     }
     if (code === requests.deleteConsumerGroup)
       return this.change({ kind: "deleteGroup", group: { name, cleansOffsets: cleanOffset === "true" } });

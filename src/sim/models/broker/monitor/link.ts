@@ -4,6 +4,7 @@ import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import type { AcceptedEvents, Permission, WireConnection } from "../../../../core/io/wire.ts";
 import { aboutGroup, objectsOfRequest, requestName } from "../describe.ts";
+import { codes } from "../model/codes.ts";
 import { type Frame, oneWayFlag, readFrame, responseFlag, senderOf } from "../model/frames.ts";
 import { type Expected, forbidden, mismatch } from "../model/responses.ts";
 import { AddresseeModel } from "./addressees.ts";
@@ -233,7 +234,10 @@ export class MonitoredLink {
     // The leader's monitor checks the response, unless this broker refuses the request or cannot reach the leader.
     if (this.model.diverts?.(this, request) === true)
       return {
-        check: ({ code }) => ([1, 14, Number(invalid)].includes(code) ? undefined : `the code is ${code}`),
+        check: ({ code }) =>
+          [codes.systemError, codes.notServing, Number(invalid)].includes(code)
+            ? undefined
+            : `the code is ${code}`,
         mayWait: () => true,
       };
     const isRefusedAnyway =
@@ -241,7 +245,9 @@ export class MonitoredLink {
       (permissionFor(request.code) === "append" && this.model.refusesSends?.() === true);
     return {
       check: (response) =>
-        isRefusedAnyway && response.code === 14 ? undefined : mismatch(response, { code: Number(invalid) }),
+        isRefusedAnyway && response.code === codes.notServing
+          ? undefined
+          : mismatch(response, { code: Number(invalid) }),
       mayWait: () => false,
     };
   }

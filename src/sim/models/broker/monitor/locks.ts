@@ -3,6 +3,7 @@ import { aboutLock } from "../../../../core/broker/objects.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import { driftMax } from "../../../engine/wrong-clocks.ts";
 import { type LockRequest, lockKeys } from "../describe.ts";
+import { codes } from "../model/codes.ts";
 import { type Frame, parse } from "../model/frames.ts";
 import type { MonitorContext } from "./context.ts";
 import type { Pending } from "./link.ts";
@@ -55,7 +56,8 @@ export class LockMonitor {
       for (const key of keys) if (seenGrants.get(key)?.client === client) seenGrants.delete(key);
       return {
         mayWait,
-        check: ({ code }) => (code === 0 || this.failures > failures ? undefined : "the unlock fails"),
+        check: ({ code }) =>
+          code === codes.success || this.failures > failures ? undefined : "the unlock fails",
       };
     }
     const grant = { client, since: context.history.now(), format: context.state().format };
@@ -68,8 +70,9 @@ export class LockMonitor {
     return {
       mayWait,
       check: (response, isLate) => {
-        if (response.code === 14 && context.failedReadIndexes() > failedReadIndexes) return undefined;
-        if (response.code !== 0) return `the code is ${response.code}`;
+        if (response.code === codes.notServing && context.failedReadIndexes() > failedReadIndexes)
+          return undefined;
+        if (response.code !== codes.success) return `the code is ${response.code}`;
         if (isLate) return undefined;
         const { lockOKMQSet: mqSet } = parse<{ lockOKMQSet: LockRequest["mqSet"] }>(response.body);
         const granted = lockKeys({ ...request, mqSet });

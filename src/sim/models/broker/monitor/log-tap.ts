@@ -3,6 +3,7 @@ import type { MessageIndex } from "../../../../core/broker/index/message-index.t
 import type { BrokerGroup, LegacyLog } from "../../../../core/broker/raft-log.ts";
 import { commandsMax } from "../../../../core/commitlog/limits.ts";
 import { objectsOfCommand } from "../describe.ts";
+import { codes } from "../model/codes.ts";
 import { type Command, readCommand } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
@@ -109,7 +110,9 @@ export class LogTap {
 
   /** Whether a response reports a failed query, and there was one. */
   isIndexFailure(failures: number, response: Frame): boolean {
-    return this.hasIndexFailedSince(failures) && mismatch(response, { code: 1 }) === undefined;
+    return (
+      this.hasIndexFailedSince(failures) && mismatch(response, { code: codes.systemError }) === undefined
+    );
   }
 
   /** Whether a message could not be found or read. */
@@ -310,6 +313,6 @@ const bestOf = (writes: readonly Write[]): Write | undefined =>
 
 function failureOf(error: Error, isSend: boolean): Expected {
   if (!(error instanceof LogError) || error.retry === "unknown") return outcomeUnknown;
-  if (isSend && error.code === "pending-full") return { code: 2 };
-  return error.code.endsWith("-too-large") ? { code: 13 } : notServing;
+  if (isSend && error.code === "pending-full") return { code: codes.systemBusy };
+  return error.code.endsWith("-too-large") ? { code: codes.illegalMessage } : notServing;
 }

@@ -4,6 +4,7 @@ import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
 import type { Delivery } from "../../../../core/broker/state/open-deliveries.ts";
 import { countAccepted, type Scan, type Take } from "../../../../core/broker/state/takes.ts";
 import { mayRead, rightsByAccount } from "../model/access.ts";
+import { codes } from "../model/codes.ts";
 import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields, Frame } from "../model/frames.ts";
@@ -176,7 +177,7 @@ export class PopModel {
   /** The pop may end at once. The broker misses it if it is being served, so it may also keep waiting. */
   expectWithdrawal({ popId }: Fields): Expectation {
     for (const pop of this.pops) if (pop.id === popId) pop.isWithdrawn = true;
-    return { code: 0 };
+    return { code: codes.success };
   }
 
   expect(fields: Fields): Expectation {
@@ -213,8 +214,8 @@ export class PopModel {
     return {
       check: (response, isLate) => {
         this.pops.delete(pop);
-        if (response.code === 0) return this.checkDelivered(pop, response, isLate);
-        if (response.code !== 19)
+        if (response.code === codes.success) return this.checkDelivered(pop, response, isLate);
+        if (response.code !== codes.pullNotFound)
           return mismatchAll(response, [
             ...pop.failures,
             ...([...this.grants.values()].some(({ message }) => message && pop.isDenied(message))
@@ -305,7 +306,7 @@ export class PopModel {
         receipt.replace(/:(\d+):/, (_, offset) => `:${(bases.get(receipt) ?? 0) + Number(offset)}:`),
       )
       .join(" ");
-    return mismatch(response, { code: 0, fields: { receipts: inOrder }, messages });
+    return mismatch(response, { code: codes.success, fields: { receipts: inOrder }, messages });
   }
 
   /** As `LogObserver.unannounced`. */

@@ -1,5 +1,6 @@
 import { mebibyte, millisecond } from "../../../../core/base/units.ts";
 import { codeName } from "../describe.ts";
+import { codes, pullFlags } from "../model/codes.ts";
 import { difference } from "../model/difference.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
 import {
@@ -63,12 +64,12 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
   const current = (): Queue => context.state().queue(topic, id);
   const [arrived, end] = [current(), current().all.length];
   if (offset < arrived.first || offset > end)
-    return afterConfirmation(context, 21, () => {
+    return afterConfirmation(context, codes.pullOffsetMoved, () => {
       const queue = current();
       const restarts =
         offset > queue.all.length && context.state().isDeletedAfter(topic, context.state().expired - 1);
       return {
-        code: 21,
+        code: codes.pullOffsetMoved,
         fields: offsetFields(
           queue,
           restarts ? queue.first : Math.min(queue.all.length, Math.max(queue.first, offset)),
@@ -76,7 +77,8 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
       };
     });
   const waits = offset === end;
-  if (waits && (flags & 2) === 0) return { code: 19, fields: offsetFields(arrived, offset) };
+  if (waits && (flags & pullFlags.suspends) === 0)
+    return { code: codes.pullNotFound, fields: offsetFields(arrived, offset) };
   const countMax = bounded(fields["maxMsgNums"], 32, 1_024);
   const group = fields["consumerGroup"] ?? "";
   const isBroadcast = clients
@@ -135,11 +137,16 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
     });
     const next = nextBeginOffset === undefined ? offset : Number(nextBeginOffset);
     const hasArrived = queue.all.length > offset;
-    if (waits && response.code === 19 && context.monotonic() >= deadline && (isLate || !hasArrived))
-      return mismatch(response, { code: 19, fields: fieldsOf(offset) });
+    if (
+      waits &&
+      response.code === codes.pullNotFound &&
+      context.monotonic() >= deadline &&
+      (isLate || !hasArrived)
+    )
+      return mismatch(response, { code: codes.pullNotFound, fields: fieldsOf(offset) });
     if (!hasArrived) return `code ${codeName(response.code)} came too early`;
     if (wouldDiscard(selected.filter, filter))
-      return mismatch(response, { code: 20, fields: fieldsOf(offset) });
+      return mismatch(response, { code: codes.pullAgain, fields: fieldsOf(offset) });
     // The index may have the first messages, and lack later ones.
     const least = waits || context.hasIndexGap() ? offset + 1 : end;
     const { skippedMax } = context.history.capacity;
@@ -152,8 +159,12 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
       asPulled({ ...message, reconsumed: owed.attemptAt(message.queueOffset) ?? message.reconsumed }),
     );
     if (messages === undefined) return `the pull stops before ${next}, which is not where it reaches a limit`;
-    if (messages.length > 0) return mismatch(response, { code: 0, fields: fieldsOf(next), messages });
-    return mismatch(response, next > offset ? { code: 20, fields: fieldsOf(next) } : { code: 1 });
+    if (messages.length > 0)
+      return mismatch(response, { code: codes.success, fields: fieldsOf(next), messages });
+    return mismatch(
+      response,
+      next > offset ? { code: codes.pullAgain, fields: fieldsOf(next) } : { code: codes.systemError },
+    );
   };
   /** A pull that waits uses a subscription that was current at some time after a message arrived. */
   const candidates: ReturnType<typeof select>[] = [];
@@ -174,7 +185,7 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
       if (candidates.some((candidate) => "code" in candidate && candidate.code === response.code))
         return undefined;
       const filters = candidates.flatMap((candidate) => ("filter" in candidate ? [candidate] : []));
-      if (filters.length === 0 && candidates.length > 0 && response.code === 0)
+      if (filters.length === 0 && candidates.length > 0 && response.code === codes.success)
         return "no subscription applies any more";
       const problems = (filters.length > 0 ? filters : [selected]).map(({ filter }) =>
         owedSince.some((owed) => checkWith(filter, owed, response, isLate) === undefined)
@@ -214,15 +225,18 @@ export function expectView(context: MonitorContext, commitLogOffset: number): Pe
       const isReplaced =
         copy !== (copies.get(commitLogOffset) ?? transactions.all.get(commitLogOffset)?.copy);
       if (
-        response.code !== 0 &&
+        response.code !== codes.success &&
         copy !== undefined &&
         copy >= context.logStart() &&
         !isReplaced &&
         !log.hasFailedSince(failures, copy)
       )
         return `the message is not found, but was carried forward to ${copy}`;
-      if (message === undefined || (response.code !== 0 && log.hasFailedSince(failures, commitLogOffset)))
-        return mismatch(response, { code: 1 });
+      if (
+        message === undefined ||
+        (response.code !== codes.success && log.hasFailedSince(failures, commitLogOffset))
+      )
+        return mismatch(response, { code: codes.systemError });
       const queue = context.state().queue(message.topic, message.queue);
       const queueOffset = firstOffset(queue, (one) => one.message.commitLogOffset >= commitLogOffset);
       // The queue may change while the index is read.
@@ -232,7 +246,10 @@ export function expectView(context: MonitorContext, commitLogOffset: number): Pe
         context.state().generation(message.topic) !== generation
       )
         return checkGenuine(context, response);
-      return mismatch(response, { code: 0, messages: [forRemoting({ ...message, queueOffset })] });
+      return mismatch(response, {
+        code: codes.success,
+        messages: [forRemoting({ ...message, queueOffset })],
+      });
     },
     mayWait: () => log.reads > 0,
   };
@@ -252,7 +269,7 @@ export function expectQueueEntries(
   return {
     check: (response) => {
       if (log.isIndexFailure(failures, response)) return undefined;
-      if (response.code !== 0) return mismatch(response, { code: 0 });
+      if (response.code !== codes.success) return mismatch(response, { code: codes.success });
       const { queueData } = parse<{ queueData: readonly { physicOffset: number }[] }>(response.body);
       const listed = queueData.map(({ physicOffset }) => physicOffset);
       return difference("entries", listed, offsets.slice(0, Math.max(1, listed.length)));
@@ -298,7 +315,10 @@ export function expectSearch(
         .slice(0, countThatFits(readable, history.capacity.responseBytesMax))
         .map(forRemoting);
       const fields = { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" };
-      return mismatch(response, messages.length === 0 ? { code: 22 } : { code: 0, fields, messages });
+      return mismatch(
+        response,
+        messages.length === 0 ? { code: codes.notFound } : { code: codes.success, fields, messages },
+      );
     },
     mayWait: () => log.reads > 0,
   };
@@ -311,7 +331,7 @@ export function expectIndexed(context: MonitorContext, expected: Expected): Pend
   return {
     check: (response) => {
       const isExcused = log.hasIndexFailedSince(failures) || context.state().expiries !== expiries;
-      return isExcused && response.code <= 1 ? undefined : mismatch(response, expected);
+      return isExcused && response.code <= codes.systemError ? undefined : mismatch(response, expected);
     },
     mayWait: () => log.reads > 0,
   };

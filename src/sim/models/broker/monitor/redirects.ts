@@ -1,4 +1,5 @@
 import { second } from "../../../../core/base/units.ts";
+import { codes } from "../model/codes.ts";
 import type { Frame } from "../model/frames.ts";
 import { mismatch } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
@@ -27,7 +28,7 @@ export function withRedirects(
     mayWait: () => pending.mayWait() || (isDiverted() && ticksLeft-- > 0),
     check: (response, isLate) => {
       const { suggestWhichBrokerId: id, nextBeginOffset } = response.fields;
-      if (isDiverted() && response.code === 20 && nextBeginOffset === fields["queueOffset"])
+      if (isDiverted() && response.code === codes.pullAgain && nextBeginOffset === fields["queueOffset"])
         return void pending.abandoned?.();
       const isOwn = id === String(followerId) && context.state().format >= 4;
       const asLeader = { ...response, fields: { ...response.fields, suggestWhichBrokerId: "0" } };

@@ -1,6 +1,7 @@
 import { millisecond, second } from "../../../../core/base/units.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import { aboutGroup } from "../describe.ts";
+import { codes } from "../model/codes.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
 import { parseProperties } from "../model/messages.ts";
@@ -36,9 +37,9 @@ export class ReplyModel {
   expect(link: MonitoredLink, request: Frame): Expectation {
     const { context } = this;
     const { REPLY_TO_CLIENT: requester, UNIQ_KEY: key = "" } = parseProperties(fieldOf(request, "i"));
-    if (requester === undefined) return { code: 13 };
+    if (requester === undefined) return { code: codes.illegalMessage };
     const isConnected = (): boolean => context.clients().withId(requester).length > 0;
-    if (!isConnected()) return { code: 1 };
+    if (!isConnected()) return { code: codes.systemError };
     const code = request.code === requests.sendReply ? requests.sendMessage : requests.sendMessageV2;
     const send = this.sends.expect(link, { ...request, code });
     if (!("check" in send)) return send;
@@ -51,9 +52,10 @@ export class ReplyModel {
     return {
       check: (response, isLate) => {
         this.unpushed.delete(key);
-        if (mismatch(response, { code: 1 }) !== undefined) {
+        if (mismatch(response, { code: codes.systemError }) !== undefined) {
           const isConfirmed = reply.result === "confirmed" || reply.result === "late";
-          if (response.code === 0 && !isConfirmed) return "the requester has not confirmed the reply";
+          if (response.code === codes.success && !isConfirmed)
+            return "the requester has not confirmed the reply";
           return send.check(response, isLate);
         }
         if (context.stepDowns() > stepDowns) return undefined;
@@ -90,7 +92,7 @@ export class ReplyModel {
     reply.deadline = deadline;
     return (response) => {
       const isInTime = context.monotonic() < deadline - millisecond;
-      reply.result = response?.code !== 0 ? "failed" : isInTime ? "confirmed" : "late";
+      reply.result = response?.code !== codes.success ? "failed" : isInTime ? "confirmed" : "late";
     };
   };
 }

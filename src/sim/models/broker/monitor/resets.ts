@@ -1,6 +1,8 @@
 import { aboutSubscription } from "../../../../core/broker/objects.ts";
+import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { ConsumerOffset } from "../../../../core/broker/state/entries.ts";
 import { groupName as brokerName } from "../describe.ts";
+import { codes } from "../model/codes.ts";
 import { type Fields, type Frame, oneWayFlag } from "../model/frames.ts";
 import { offsetByTime } from "../model/queries.ts";
 import { forbidden, mismatch, noTopic, notServing } from "../model/responses.ts";
@@ -63,12 +65,13 @@ export class ResetModel {
     const state = context.state();
     if (state.format === 1) return notServing;
     if (!state.topics.has(topic)) return noTopic;
-    if (!groupsOf(context).has(group) && !state.topicsOf(group).includes(topic)) return { code: 26 };
+    if (!groupsOf(context).has(group) && !state.topicsOf(group).includes(topic))
+      return { code: codes.noGroup };
     const isWhole = Number(queueId) < 0;
     const queues = state.readQueues(topic).filter(({ id }) => isWhole || id === Number(queueId));
     const isGiven = !isWhole && offset !== "-1";
     const isOutside = ({ first, all }: Queue) => Number(offset) < first || Number(offset) > all.length;
-    if (queues.length === 0 || (isGiven && queues.some(isOutside))) return { code: 1 };
+    if (queues.length === 0 || (isGiven && queues.some(isOutside))) return { code: codes.systemError };
     const targets = queues.map((queue) => {
       const byTime =
         Number(timestamp) < 0 ? queue.all.length : offsetByTime(queue, Number(timestamp), context.nowMs());
@@ -100,7 +103,7 @@ export class ResetModel {
     };
     log.deferred.add(write);
     const written = afterWrite(write, () => ({
-      code: 0,
+      code: codes.success,
       json: tableOf(targets.map(({ position }) => position)),
     }));
     return {
@@ -108,7 +111,7 @@ export class ResetModel {
         if (write.isProposed === true) return written.check(response, isLate);
         log.deferred.delete(write);
         if (log.isIndexFailure(failures, response)) return undefined;
-        if (response.code === 1 && context.state().expiries !== expiries) return undefined;
+        if (response.code === codes.systemError && context.state().expiries !== expiries) return undefined;
         return this.admits(offsets) && !isLate ? "the offsets were not reset" : mismatch(response, forbidden);
       },
       mayWait: () => (write.isProposed === true ? written.mayWait() : log.reads > 0),
@@ -131,7 +134,7 @@ export class ResetModel {
         const offset = positionOf(state, srcGroup, queue);
         return offset === undefined ? [] : [{ group, topic: queue.topic, queue: queue.id, offset }];
       });
-    if (offsets.length === 0) return { code: 1 };
+    if (offsets.length === 0) return { code: codes.systemError };
     if (!this.admits(offsets)) return forbidden;
     const write: Write = { commands: () => [{ kind: "reset", reset: { offsets, redirects: true } }] };
     context.log.immediate.push(write);
@@ -152,7 +155,7 @@ export class ResetModel {
     const problem =
       due === undefined || sent.flag !== oneWayFlag
         ? "there is no reason for it"
-        : mismatch(sent, { code: 220, fields: due.fields, json });
+        : mismatch(sent, { code: requests.resetClientOffset, fields: due.fields, json });
     if (problem !== undefined) this.fail(sent, `in the notification of a reset, ${problem}`);
     return undefined;
   };

@@ -2,6 +2,7 @@ import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
 import type { MessageNote } from "../../../../core/broker/state/entries.ts";
 import { codeName } from "../describe.ts";
 import { mayRead, rightsByAccount } from "../model/access.ts";
+import { codes, messageFlags } from "../model/codes.ts";
 import { type Command, messageCommand, plainTopic } from "../model/commands.ts";
 import { levelMs } from "../model/delays.ts";
 import { difference } from "../model/difference.ts";
@@ -110,7 +111,7 @@ function replayOf(
     `%RETRY%${settles.group}`,
   ];
   if (rights !== undefined && !mayRead(rights, message)) return forbidden;
-  if (origin === undefined) return { code: 13 };
+  if (origin === undefined) return { code: codes.illegalMessage };
   if (!context.state().topics.has(origin) || !context.state().topicsOf(settles.group).includes(origin))
     return noTopic;
   return context.state().admitsTopic(topic)
@@ -126,13 +127,13 @@ export function expectSendBack(context: MonitorContext, fields: Fields, isReplay
   const { log, history } = context;
   const receipt = fields["extraInfo"] === undefined ? undefined : receiptIn(context, fields);
   if (isReplay && context.state().format < 4) return notServing;
-  if (isReplay && receipt?.topic !== `%DLQ%${receipt?.group}`) return { code: 13 };
+  if (isReplay && receipt?.topic !== `%DLQ%${receipt?.group}`) return { code: codes.illegalMessage };
   const commitLogOffset =
     receipt === undefined
       ? Number(fields["offset"])
       : (context.state().poppable(receipt)?.message.commitLogOffset ?? -1);
   const { failures } = log;
-  const missing = receipt === undefined ? { code: 1 } : staleReceipt;
+  const missing = receipt === undefined ? { code: codes.systemError } : staleReceipt;
   // The limit at the arrival applies, even if it changes while the message is read.
   const { retryMaxTimes } = settingsOf(context, fields["group"] ?? "");
   const plan = (): Command | Expected => {
@@ -141,7 +142,8 @@ export function expectSendBack(context: MonitorContext, fields: Fields, isReplay
     const message =
       receipt === undefined ? withPoppedAttempts(context, fields["group"] ?? "", stored) : stored;
     if (isReplay && receipt !== undefined) return replayOf(context, fields, message, receipt);
-    if (receipt === undefined && (message.sysFlag & 0xc) === 4) return { code: 1 };
+    if (receipt === undefined && (message.sysFlag & messageFlags.transaction) === messageFlags.prepared)
+      return { code: codes.systemError };
     const level = Number(fields["delayLevel"] ?? 0);
     const { retryQueueNums } = settingsOf(context, fields["group"] ?? "");
     const isDead =

@@ -3,6 +3,7 @@ import { mebibyte, second } from "../../../../core/base/units.ts";
 import { utf8 } from "../../../../core/base/utf8.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { Half } from "../../../../core/broker/state/transaction-table.ts";
+import { codes, messageFlags, permissionBits } from "../model/codes.ts";
 import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import { decodeText, type Fields, type Frame } from "../model/frames.ts";
@@ -31,7 +32,7 @@ export const longSendNames: Fields = {
   m: "batch",
 };
 export const entryBytesMax: number = 4 * mebibyte - 576;
-const illegal: Expected = { code: 13 };
+const illegal: Expected = { code: codes.illegalMessage };
 const retryPrefix = "%RETRY%";
 
 type Part = Pick<Message, "flag" | "body" | "properties" | "propertyBytes">;
@@ -84,9 +85,9 @@ export class SendModel {
     const known = state.topics.get(named);
     const isRetry = named.startsWith(retryPrefix);
     if (body.length > context.messaging.bodyBytesMax) return illegal;
-    if (context.isDiskShort()) return { code: 14 };
+    if (context.isDiskShort()) return { code: codes.notServing };
     if (named === "TBW102") return illegal;
-    if (known !== undefined && (known.permission & 2) === 0) return forbidden;
+    if (known !== undefined && (known.permission & permissionBits.write) === 0) return forbidden;
     if (known === undefined && !isRetry && field("c") !== "TBW102") return noTopic;
     const wanted = Math.max(1, Math.min(8, Number(field("d")) || 8));
     const queues = known?.writeQueues ?? (isRetry ? 1 : (this.creating.get(named) ?? wanted));
@@ -124,7 +125,7 @@ export class SendModel {
       topic,
       queueOffset: 0,
       commitLogOffset: 0,
-      sysFlag: (Number(field("f")) & 0x701) | (half ? 4 : 0),
+      sysFlag: (Number(field("f")) & messageFlags.compression) | (half ? messageFlags.prepared : 0),
       bornAt: Number(field("g")) || now,
       bornHost: `${/^[\d.]+$/.test(link.host) ? link.host : "127.0.0.1"}:${link.port}`,
       storedAt: now,
@@ -193,6 +194,6 @@ export class SendModel {
       MSG_REGION: this.context.messaging.region,
       TRACE_ON: String(this.context.messaging.isTraceOn),
     };
-    return { code: 0, fields };
+    return { code: codes.success, fields };
   }
 }

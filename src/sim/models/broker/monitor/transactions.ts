@@ -2,6 +2,7 @@ import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import { aboutMessage } from "../../../../core/broker/objects.ts";
 import type { Abort, Checks, Half } from "../../../../core/broker/state/transaction-table.ts";
 import { driftMax } from "../../../engine/wrong-clocks.ts";
+import { codes, decisions } from "../model/codes.ts";
 import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import { difference } from "../model/difference.ts";
@@ -18,7 +19,7 @@ type Explanation = ((result: AppendResult) => void) | string;
 
 /** The broker's longest pause between sweeps. */
 const sweepInterval = 1_000 * millisecond;
-const unknownTransaction: Expected = { code: 22 };
+const unknownTransaction: Expected = { code: codes.notFound };
 
 /** @returns the transaction that a half message starts, or the refusal. */
 export function expectHalf(
@@ -32,8 +33,8 @@ export function expectHalf(
   if (messaging.rejectsTransactions) return forbidden;
   if (context.state().format === 1) return notServing;
   const isValid = isPlain && delayMsOf(properties, context.nowMs(), history.delayLevels) <= 0;
-  if (!isValid || group === undefined || id === undefined) return { code: 13 };
-  if (seconds !== "-1" && !(afterMs <= delayMsMax)) return { code: 13 };
+  if (!isValid || group === undefined || id === undefined) return { code: codes.illegalMessage };
+  if (seconds !== "-1" && !(afterMs <= delayMsMax)) return { code: codes.illegalMessage };
   if (context.state().transactions.pending.size >= history.capacity.transactionsMax) return notServing;
   return { group, id, checkAt: context.nowMs() + afterMs, waitMs: afterMs };
 }
@@ -100,13 +101,13 @@ export class TransactionMonitor {
     const { context } = this;
     const { log } = context;
     const offset = Number(commitLogOffset);
-    if (commitOrRollback !== "8" && commitOrRollback !== "12") return success;
-    const wanted = commitOrRollback === "8" ? "committed" : "rolled back";
+    if (commitOrRollback !== decisions.commit && commitOrRollback !== decisions.rollback) return success;
+    const wanted = commitOrRollback === decisions.commit ? "committed" : "rolled back";
     const own = () => transactionIn(context, fields);
     const result = (): Expected => {
       const one = own();
       if (one?.decision === undefined) return one === undefined ? unknownTransaction : notServing;
-      return one.decision === wanted ? success : { code: 604 };
+      return one.decision === wanted ? success : { code: codes.illegalOperation };
     };
     const known = own();
     if (known === undefined) return afterConfirmation(context, unknownTransaction.code, result);
@@ -159,17 +160,19 @@ export class TransactionMonitor {
       check: (response, isLate) => {
         this.polls.delete(poll);
         const missed = this.passedOver.get(poll);
-        if (missed !== undefined && !isLate && response.code === 19)
+        if (missed !== undefined && !isLate && response.code === codes.pullNotFound)
           return `the checks of ${missed} do not rotate to this producer`;
-        if (response.code === 19) return context.monotonic() < deadline ? "the poll ends early" : undefined;
-        if (response.code !== 0 && context.stepDowns() > stepDowns) return mismatch(response, notServing);
+        if (response.code === codes.pullNotFound)
+          return context.monotonic() < deadline ? "the poll ends early" : undefined;
+        if (response.code !== codes.success && context.stepDowns() > stepDowns)
+          return mismatch(response, notServing);
         const messages = readMessages(response.body).flatMap(({ commitLogOffset }) => {
           const one = this.find(commitLogOffset);
           const isDue = one?.group === grpcGroup && one.topic === topic && this.counted.has(commitLogOffset);
           return (isDue && context.history.messages.get(commitLogOffset)) || [];
         });
         for (const { commitLogOffset } of messages) this.checkRotation(commitLogOffset, poll);
-        return mismatch(response, { code: 0, messages });
+        return mismatch(response, { code: codes.success, messages });
       },
       mayWait: () => context.log.reads > 0 || (context.monotonic() < deadline && context.isServing()),
     };
