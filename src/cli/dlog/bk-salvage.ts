@@ -19,19 +19,19 @@ export const salvageCommand: BkCommand = {
     const found = await salvageBookie(settings, force, (checked, logs) => {
       status = `Checked ${checked} of ${logs} entry logs`;
     }).finally(() => progress.stop());
-    const isDamaged = found.problems.length > 0;
+    const isCorrupt = found.problems.length > 0;
     const report = {
       ...found,
       shortenedLedgers: found.shortenedLedgers.map((id) => ledgerIdText(id, idFormat)),
       setAside: found.setAside.map((path) => `/${path}`),
-      changed: force && isDamaged,
+      changed: force && isCorrupt,
     };
     process.stdout.write(`${options.has("json") ? JSON.stringify(report) : describe(report)}\n`);
-    if (!isDamaged) printError("Found nothing to salvage. Nothing was changed.");
+    if (!isCorrupt) printError("Found nothing to salvage. Nothing was changed.");
     else if (force) printError("Salvaged. Start the bookie: it fetches what it lost from the other bookies.");
     else
       printError("Nothing was changed. If a volume is not mounted, mount it. Otherwise add -f to salvage.");
-    return force || !isDamaged;
+    return force || !isCorrupt;
   },
 };
 

@@ -13,7 +13,7 @@ import { PartJoiner } from "../store/entry-parts.ts";
 import { decodeRecord } from "../store/journal.ts";
 import { type LedgerState, lostKey, noteKey, noteLac } from "../store/ledger-state.ts";
 import { Memtable } from "../store/memtable.ts";
-import { readDamaged, withFile } from "./read-damaged.ts";
+import { readCorrupt, withFile } from "./read-corrupt.ts";
 import { scanEntryLog } from "./scan-entry-log.ts";
 import { scanJournal } from "./scan-journal.ts";
 
@@ -92,9 +92,9 @@ export class Inventory {
   private *readCheckpoint(): Task<Checkpoint | undefined> {
     const { ledgerDirectory, ledgerName } = this.config;
     try {
-      return decodeCheckpoint(yield* readDamaged(this.disk, `${ledgerDirectory}/${checkpointName}`));
+      return decodeCheckpoint(yield* readCorrupt(this.disk, `${ledgerDirectory}/${checkpointName}`));
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!isCorruption(error)) throw error;
       this.isCheckpointCorrupt = true;
       this.note(
         `${ledgerName}/${checkpointName}`,
@@ -137,7 +137,7 @@ export class Inventory {
         const joined = joiner.add(record, written);
         if (joined !== undefined) this.addEntry(joined);
       } catch (error) {
-        if (!isDamage(error)) throw error;
+        if (!isCorruption(error)) throw error;
       }
   }
 
@@ -172,7 +172,7 @@ export class Inventory {
       const isIntact = yield* this.readIndexes(number, directory);
       this.logs.push({ number, directory, isIntact });
       if (isIntact) continue;
-      const entries = scanEntryLog(yield* readDamaged(this.disk, path));
+      const entries = scanEntryLog(yield* readCorrupt(this.disk, path));
       for (const { ledgerId, entryId } of entries)
         this.found(ledgerId, entryId, this.memtable.get(ledgerId, entryId) === undefined ? 1 : 0);
       // A crash leaves a partial log that no checkpoint lists. That alone is no reason for a salvage.
@@ -206,7 +206,7 @@ export class Inventory {
         }
         return counted;
       } catch (error) {
-        if (isDamage(error)) return undefined;
+        if (isCorruption(error)) return undefined;
         throw error;
       }
     });
@@ -215,6 +215,6 @@ export class Inventory {
   }
 }
 
-export function isDamage(error: unknown): error is LogError {
+export function isCorruption(error: unknown): error is LogError {
   return error instanceof LogError && error.code === "damaged";
 }

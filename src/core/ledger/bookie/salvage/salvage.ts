@@ -23,8 +23,8 @@ import { entryLogName } from "../store/entry-log.ts";
 import { addMemtable, type EntryLogWriter, writeFile } from "../store/entry-log-writer.ts";
 import { Journal } from "../store/journal.ts";
 import { hasLostKey } from "../store/ledger-state.ts";
-import { Inventory, isDamage, type Problem, type Progress } from "./inventory.ts";
-import { readDamaged } from "./read-damaged.ts";
+import { Inventory, isCorruption, type Problem, type Progress } from "./inventory.ts";
+import { readCorrupt } from "./read-corrupt.ts";
 import { scanEntryLog } from "./scan-entry-log.ts";
 
 export interface SalvagePorts {
@@ -101,7 +101,7 @@ function* tryJournal(ports: SalvagePorts, options: SalvageOptions, inventory: In
       (yield* readCheckpoint(ports.disk, options.ledgerDirectory))?.mark ?? -1,
     );
   } catch (error) {
-    if (!isDamage(error)) throw error;
+    if (!isCorruption(error)) throw error;
     inventory.problems.push({ where: options.journalName, what: error.message });
     inventory.isJournalIntact = false;
   }
@@ -174,7 +174,7 @@ class Rebuild {
         numbers.push(number);
         continue;
       }
-      const bytes = yield* readDamaged(this.disk, `${directory}/${entryLogName(number)}`);
+      const bytes = yield* readCorrupt(this.disk, `${directory}/${entryLogName(number)}`);
       const entries = scanEntryLog(bytes);
       // A misdirected write can leave an intact record out of order.
       const sorted = entries.toSorted((a, b) => Number(a.ledgerId - b.ledgerId) || a.entryId - b.entryId);

@@ -10,7 +10,7 @@ import { decodeSlot, latestSyncMarker, slotBytes } from "../../../storage/format
 import { segmentName, segmentNumber } from "../../../storage/format/segment.ts";
 import { metaName } from "../../../storage/meta-file.ts";
 import { type BookieDirectories, foreignJournal, namesIn, readJournalId } from "../identity/directories.ts";
-import { readDamaged } from "./read-damaged.ts";
+import { readCorrupt } from "./read-corrupt.ts";
 
 export interface ScannedJournal {
   /** The intact records after the mark, in order. */
@@ -32,7 +32,7 @@ export function* scanJournal(disk: Disk, directories: BookieDirectories, mark: n
   const { journalDirectory, ledgerDirectory } = directories;
   const names = yield* namesIn(disk, journalDirectory);
   function* read(name: string): Task<Uint8Array> {
-    return names.includes(name) ? yield* readDamaged(disk, `${journalDirectory}/${name}`) : new Uint8Array(0);
+    return names.includes(name) ? yield* readCorrupt(disk, `${journalDirectory}/${name}`) : new Uint8Array(0);
   }
   const problems: string[] = [];
   const [ownId, expectedId] = [idIn(yield* read(identityName)), yield* readJournalId(disk, ledgerDirectory)];

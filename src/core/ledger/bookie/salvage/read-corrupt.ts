@@ -18,7 +18,7 @@ export function* withFile<T>(disk: Disk, path: string, task: (file: DiskFile) =>
 }
 
 /** Reads a whole file. Sectors that the disk cannot read become zeros, which fail their checksums. */
-export function readDamaged(disk: Disk, path: string): Task<Uint8Array> {
+export function readCorrupt(disk: Disk, path: string): Task<Uint8Array> {
   return withFile(disk, path, function* (file) {
     const bytes = new Uint8Array(yield* wait<number>((done) => file.size(done)));
     function* copy(from: number, length: number): Task<boolean> {
