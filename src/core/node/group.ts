@@ -508,7 +508,7 @@ export class Group implements LinkGroup {
   }
 
   get directoryId(): string {
-    return this.replica?.identities.incarnation ?? "";
+    return this.replica?.identities.directoryId ?? "";
   }
 
   get nodes(): readonly PeerAddress[] {

@@ -281,7 +281,7 @@ export class Replica {
       group,
       ports: { ...ports, disk: new RetryingDisk(ports.disk, ports.clock, config.limits.repairInterval) },
       directory,
-      directoryId: this.identities.incarnation,
+      directoryId: this.identities.directoryId,
       interval: keeping?.interval,
       position: () =>
         keeping?.ageMax === undefined ? application?.agePosition?.() : this.commitLog.appliedIndex,

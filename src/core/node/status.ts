@@ -91,7 +91,7 @@ export function partsOf(
     ...(view !== undefined && { voters: view.voters }),
     waitingFor: replica?.identities.unheard() ?? [],
     cluster: replica?.identities.cluster ?? "",
-    incarnation: replica?.identities.incarnation ?? "",
+    incarnation: replica?.identities.directoryId ?? "",
     format: replica?.identities.format ?? 0,
     view,
     appliedIndex: replica?.commitLog.appliedIndex ?? -1,

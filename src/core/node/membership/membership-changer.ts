@@ -149,7 +149,7 @@ export class MembershipChanger {
     const { configured, identities, self } = this.options;
     if (listed !== undefined) return withAddresses(listed, configured);
     return configured.map(({ node, address }) => {
-      const directory = node === self ? identities.incarnation : (identities.pinned(node) ?? "");
+      const directory = node === self ? identities.directoryId : (identities.pinned(node) ?? "");
       return { node, address, directory };
     });
   }
@@ -215,7 +215,7 @@ export class MembershipChanger {
     return this.orConfigured(applied()).map((member) => {
       const { node } = member;
       const answers =
-        node === self ? identities.incarnation : (identities.latestHello(node)?.incarnation ?? "");
+        node === self ? identities.directoryId : (identities.latestHello(node)?.incarnation ?? "");
       const ackedIndex = node === self ? view.lastIndex : (view.progress(node)?.lastAckedIndex ?? -1);
       const lag = isLeader && ackedIndex >= 0 ? view.lastIndex - ackedIndex : -1;
       const out = member.directory === answers ? "" : "its directory is not a voter";

@@ -100,7 +100,7 @@ export class PeerIdentities {
     return this.identity.cluster;
   }
 
-  get incarnation(): string {
+  get directoryId(): string {
     return this.identity.directoryId;
   }
 
@@ -348,7 +348,7 @@ export class PeerIdentities {
       voters: this.options.join ? [...this.heardFrom.keys()] : this.options.voters,
       stage: this.stage,
       cluster: this.cluster,
-      directoryId: this.incarnation,
+      directoryId: this.directoryId,
       heard: this.bootstrapPeers(),
       proposal: randomId(this.options.random, "cluster", 4),
       force: this.options.force,
@@ -392,8 +392,8 @@ export class PeerIdentities {
     );
   }
 
-  private pinOther(node: NodeId, incarnation: string): void {
-    if (node !== this.options.self && !this.pins.has(node)) this.pins.set(node, incarnation);
+  private pinOther(node: NodeId, directoryId: string): void {
+    if (node !== this.options.self && !this.pins.has(node)) this.pins.set(node, directoryId);
   }
 
   /** @param refused is called if the disk is full. The next hello or entry then repeats the decision. */

@@ -84,7 +84,7 @@ describe("a leader that is asked to remove n1 before n2 has responded to it", ()
       clock: { monotonic: () => machine.now, at: (_at: number, run: () => void) => timers.push(run) },
       view: machine.raft.view,
       identities: {
-        incarnation: "n0",
+        directoryId: "n0",
         format: 2,
         latestHello: (node: NodeId) => ({ incarnation: node, stage: "active", voters: nodes }),
         pinned: (node: NodeId) => node,
