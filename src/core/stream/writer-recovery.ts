@@ -1,6 +1,6 @@
 import { LogError } from "../base/errors.ts";
 import { type Task, wait } from "../base/task.ts";
-import { second } from "../base/units.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
@@ -18,6 +18,9 @@ const defaultRunsMax = 8_192;
 /** Appends wait for a takeover, so it reads only a few segments, and none for a table that costs little. */
 const idleSegmentsMax = 4;
 const smallTableRunsMax = 16;
+/** How long a takeover repeats a read that no bookie has served. Its clients abandon it after 10 s. */
+const rereadSpan: Micros = second;
+const rereadPause: Micros = 250 * millisecond;
 
 /**
  * Rebuilds the writer table from a stream's last segment, which is completed. If that is truncated, unreadable or
@@ -77,7 +80,7 @@ function* readTrailers(
     // The ledger's metadata may be on other servers than the stream's, and stale.
     if (!opened.isClosed) yield* wait<number>((done) => opened.update(done));
     if (!reader.isClosed) return [];
-    return yield* readFromCheckpoint(ports, reader);
+    return yield* readWithRetries(ports, reader);
   } catch (error) {
     // The loss of old records must not keep the stream from accepting new ones.
     const isUnreadable =
@@ -88,6 +91,21 @@ function* readTrailers(
     throw error;
   } finally {
     reader?.close();
+  }
+}
+
+/** Without the table, every record that was in flight has an unknown outcome, so a brief outage is worth a wait. */
+function* readWithRetries(ports: StreamPorts, reader: LedgerReader): Task<readonly StoredTrailer[]> {
+  const { clock } = ports;
+  const deadline = clock.monotonic() + rereadSpan;
+  for (;;) {
+    try {
+      return yield* readFromCheckpoint(ports, reader);
+    } catch (error) {
+      const mayPass = error instanceof LedgerFault && error.code === "bookies-unavailable";
+      if (!mayPass || clock.monotonic() >= deadline) throw error;
+    }
+    yield* wait<void>((done) => clock.at(clock.monotonic() + rereadPause, () => done(undefined, undefined)));
   }
 }
 
