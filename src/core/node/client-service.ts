@@ -377,10 +377,15 @@ export class ClientConnection implements ConnectionEvents {
     if (response.type === "query-answered") this.readBudget.spend(queryCost(response.answer));
     if (this.unsent.length === 0 && this.connection.send(frame)) return;
     this.unsent.push(frame);
-    this.unsentBytes += frame.length;
+    this.unsentBytes += this.countedBytes(frame);
     if (this.unsentBytes > this.config.limits.connectionAnswerBytesMax) this.disconnectSlowReader();
     else if (this.peakResponseBytes.rises(this.unsentBytes))
       this.traceBacklog("connection-answer-bytes", this.unsentBytes, frame.length);
+  }
+
+  /** One entry may exceed a low limit on unread responses, and a client must still be able to read it. */
+  private countedBytes(frame: Uint8Array): number {
+    return Math.min(frame.length, Math.floor(this.config.limits.connectionAnswerBytesMax / 2));
   }
 
   /**
@@ -412,7 +417,7 @@ export class ClientConnection implements ConnectionEvents {
     let sent = 0;
     for (const frame of this.unsent) {
       if (!this.connection.send(frame)) break;
-      this.unsentBytes -= frame.length;
+      this.unsentBytes -= this.countedBytes(frame);
       sent += 1;
     }
     this.unsent.splice(0, sent);

@@ -296,7 +296,7 @@ const limitKeys: readonly ConfigKey[] = [
     "connectionAnswerBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Bytes of responses buffered for a client that is not reading.",
+    "Bytes of responses buffered for a client that is not reading. One response counts as at most half of this.",
   ),
   limit(
     "connectionsMax",
@@ -310,7 +310,12 @@ const limitKeys: readonly ConfigKey[] = [
     [10, 600_000],
     "A client that has not completed its handshake is disconnected after this long.",
   ),
-  limit("segmentBytes", "Bytes", [65_536, 1_024 * mebi, segmentHeaderBytes], "Size of a log segment. The first is smaller."),
+  limit(
+    "segmentBytes",
+    "Bytes",
+    [65_536, 1_024 * mebi, segmentHeaderBytes],
+    "Size of a log segment. The first is smaller.",
+  ),
   limit(
     "reserveBytes",
     "Bytes",

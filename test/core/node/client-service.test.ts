@@ -307,6 +307,21 @@ describe("a client's connection", () => {
     expect(served.events[0]).to.include({ group, name: "reader", change: "unread" });
   });
 
+  it("stays open for a reader whose responses are each larger than the limit on unread ones", () => {
+    const served = new Served();
+    const client = served.connect({ connectionAnswerBytesMax: 65_536 });
+    client.tails(12);
+    for (let round = 0; round < 4; round++) {
+      for (let turn = 0; turn < 20; turn++) served.turn();
+      client.read();
+    }
+    expect([client.closed, client.read1MiB]).to.deep.equal([false, 12]);
+    client.tails(12);
+    for (let turn = 0; turn < 20; turn++) served.turn();
+    for (let n = 0; n < 20_000 && !client.closed; n++) client.tails(1);
+    expect(client.closed, "once it stops reading").to.equal(true);
+  });
+
   it("drops the reads of a disconnected client, and those of a closed log", () => {
     const served = new Served();
     const [gone, here] = [served.connect(), served.connect()];
