@@ -1,8 +1,8 @@
 import type { Role } from "../../prod/base/roles.ts";
 import { didYouMean } from "../../prod/base/suggest.ts";
 import type { Collector } from "./collect/collector.ts";
-import { assumptionsFor, obstaclesTo, targetOf } from "./diagnose/safety.ts";
-import { called } from "./diagnose/wording.ts";
+import { assumptionsFor, obstaclesTo, type Target, targetOf } from "./diagnose/safety.ts";
+import { called, listed } from "./diagnose/wording.ts";
 import { type BookieCluster, hostOf, type Snapshot, serversOf } from "./snapshot.ts";
 
 /** What `quorumlog status --safe-to-stop --json` prints. */
@@ -28,12 +28,15 @@ export function verdictOf(snapshot: Snapshot, names: readonly string[]): Verdict
     ...addresses.map(hostOf),
   ]);
   const isMachine = unknown.length > 0 || targets.some((target) => target.isMachine);
+  const obstacles = obstaclesTo(snapshot, { servers, isMachine });
+  const notResolved = ". Names are not resolved: use a name or an address that `quorumlog status` shows.";
   const reasons = [
     ...unknown.map(
       (name) =>
-        `No server or machine is known as ${name}${didYouMean(name, snapshot.gaps.length === 0 ? known : []) || "."}`,
+        `No server or machine is known as ${name}${didYouMean(name, snapshot.gaps.length === 0 ? known : []) || notResolved}`,
     ),
-    ...obstaclesTo(snapshot, { servers, isMachine }),
+    ...obstacles,
+    ...(obstacles.length > 0 ? sharedHostNames(targets.filter((target) => target.isMachine)) : []),
   ];
   return {
     safe: reasons.length === 0,
@@ -42,6 +45,17 @@ export function verdictOf(snapshot: Snapshot, names: readonly string[]): Verdict
     reasons,
     assumptions: [...assumptionsFor(snapshot, servers)],
   };
+}
+
+/** Cloned machines often keep one host name. The operator then sees a refusal for servers that were not named. */
+function* sharedHostNames(machines: readonly Target[]): Iterable<string> {
+  const servers = machines.flatMap((target) => target.servers);
+  for (const machine of new Set(servers.map(({ report }) => report?.machine))) {
+    const there = servers.filter(({ report }) => report?.machine === machine);
+    const hosts = [...new Set(there.flatMap(({ addresses }) => addresses.slice(0, 1).map(hostOf)))];
+    if (machine && hosts.length > 1)
+      yield `The servers at ${listed(hosts)} report the same host name, ${machine}, so they count as one machine. If they are on several, name the servers instead.`;
+  }
 }
 
 /** Takes a snapshot with all the evidence that the verdict on these names needs. */

@@ -216,6 +216,19 @@ describe("whether proxies, name servers and machines are safe to stop", () => {
     for (const name of ["h0", "n1", "h2:1"]) expect(reasons(shared, name), name).to.equal("");
   });
 
+  it("explains a no for addresses that share a host name, and for a name that would need resolving", () => {
+    const group = groupOf(three);
+    const moved = { ...group.servers[2], report: { ...group.servers[2].report, machine: "machine-h1" } };
+    const shared = snapshotOf({ groups: [{ ...group, servers: group.servers.with(2, moved) }] });
+    expect(reasons(shared, "h1")).to.contain(
+      "The servers at h1 and h2 report the same host name, machine-h1, so they count as one machine.",
+    );
+    expect(reasons(shared, "n1", "n2"))
+      .to.contain("lose its quorum")
+      .and.not.contain("host name");
+    expect(reasons(shared, "alias.example")).to.contain("Names are not resolved");
+  });
+
   it("is no for an unknown name, and for a machine while part of the cluster was not examined", () => {
     const gaps = [{ roles: ["bookie"], text: "Bookies cannot be listed.", advice: "" }];
     const snapshot = snapshotOf({ groups: [groupOf(three)], gaps });
