@@ -1,5 +1,6 @@
 import { readApacheConfig } from "../config/apache-config.ts";
 import type { Environment } from "../config/environment.ts";
+import { checkClientAuth } from "../config/exposure.ts";
 import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
 import type { ReaderOf } from "../config/reader.ts";
 import { hostName, type Rule, serverList, type ValuesOf, wholeNumber } from "../config/rules.ts";
@@ -103,6 +104,7 @@ export function loadGrpcProxySettings(
     bodyBytesMax: config.get("maxMessageSize"),
     nameServers: nameServersOf(config, environment),
   };
+  if (acl === undefined) checkClientAuth(config, { key: "bindAddress", host: settings.host }, settings.tls);
   refuseForeignStorageKeys(config, "a gRPC proxy");
   config.check();
   return settings;

@@ -30,3 +30,13 @@ export function checkExposure(
       `Use a loopback address such as 127.0.0.1,${tls} or set allowInsecure=true.`,
   );
 }
+
+/** Checks a listener with TLS whose server has no other way to authenticate its clients. */
+export function checkClientAuth(
+  config: Pick<ReaderOf<object>, "warn">,
+  { key, host }: Listener,
+  tls: { readonly clientAuth: boolean } | undefined,
+): void {
+  if (tls?.clientAuth === false && !isLoopback(host))
+    config.warn(`any client that reaches ${host} (${key}) may read and write: tlsClientAuth is false`);
+}

@@ -1,6 +1,6 @@
 import type { ClusterAccess } from "../client/cluster-access.ts";
 import { type ClusterValues, clusterRules, readClusterAccess } from "../config/cluster-settings.ts";
-import { checkExposure, type Listener } from "../config/exposure.ts";
+import { checkClientAuth, checkExposure, type Listener } from "../config/exposure.ts";
 import type { ReaderOf } from "../config/reader.ts";
 import { anyText, apachePath, type RulesOf, trueOrFalse } from "../config/rules.ts";
 import { readServerTls, type TlsValues, tlsRules } from "../config/tls-settings.ts";
@@ -61,6 +61,7 @@ export function readBookieSecurity(
   });
   const acceptsPlaintext = !config.get("tlsRequired");
   if (tls !== undefined && acceptsPlaintext && listener !== undefined) checkExposure(config, listener, false);
+  if (listener !== undefined) checkClientAuth(config, listener, tls);
   if (!config.has("tlsCert"))
     for (const key of ["tlsRequired", "tlsClientAuthentication"] as const)
       if (config.has(key) && config.get(key))

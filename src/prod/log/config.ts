@@ -15,6 +15,7 @@ import { whyUnreadable } from "../base/read-file.ts";
 import { didYouMean } from "../base/suggest.ts";
 import { type ConfigFile, readConfigFile } from "../config/config-file.ts";
 import { type Environment, variablesOf } from "../config/environment.ts";
+import { checkClientAuth } from "../config/exposure.ts";
 import { misspeltVariables } from "../config/key-table.ts";
 import { ConfigReader, type Setting } from "../config/reader.ts";
 import { holdVariable } from "../config/service-keys.ts";
@@ -182,14 +183,13 @@ function assemble(config: Config): ServerConfig {
   const joins = config.get("join");
   // An invalid value is an error even while TLS is off.
   config.get("tlsClientAuth");
+  const listener = { key: config.has("listenHost") ? "listenHost" : "dLegerPeers", host: listenHost };
   const tls = readServerTls(config, {
     owners:
       own === undefined ? [] : [{ node: own.node, host: address.host, dials: joins || peers.length > 1 }],
-    listeners: [
-      { key: config.has("listenHost") ? "listenHost" : "dLegerPeers", host: listenHost },
-      { key: "httpHost", host: httpHost },
-    ],
+    listeners: [listener, { key: "httpHost", host: httpHost }],
   });
+  checkClientAuth(config, listener, tls);
   const limits = checkedLimits(config);
   return {
     node: {

@@ -5,6 +5,7 @@ import type { ClusterAccess } from "../client/cluster-access.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import { clusterRules, readClusterAccess } from "../config/cluster-settings.ts";
 import type { Environment } from "../config/environment.ts";
+import { checkClientAuth } from "../config/exposure.ts";
 import { misspeltVariables } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
 import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/rules.ts";
@@ -127,6 +128,7 @@ export function loadProxySettings(file: string, environment: Environment = proce
   const host = config.get("listenHost");
   const dials = (config.get("clusterTls") ?? "none") !== "none";
   const tls = readServerTls(config, servingOn([{ key: "listenHost", host }], undefined, dials));
+  checkClientAuth(config, { key: "listenHost", host }, tls);
   // Earlier releases used the certificate for writers alone.
   const access = readClusterAccess(config, tls, "none");
   const zkTimeoutMs = config.get("zkSessionTimeoutSeconds") * 1_000;
