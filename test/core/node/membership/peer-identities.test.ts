@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { DiskFault } from "#core/io/disk";
 import { PeerIdentities } from "#core/node/membership/peer-identities";
 
 /** A node that joined with an empty directory. Its saves complete only in `completeSaves`. */
@@ -7,6 +8,7 @@ function joinedNode() {
   const inFlight: (() => void)[] = [];
   const node = {
     log,
+    isFull: false,
     saved: { stage: "wiped", voters: ["n0", "n1"], formatVersion: 1 },
     completeSaves: () => {
       while (inFlight.length > 0) inFlight.shift()?.();
@@ -15,6 +17,7 @@ function joinedNode() {
   const saveIdentity = (identity, done) => {
     expect(inFlight, "saves in flight").to.have.lengthOf(0);
     inFlight.push(() => {
+      if (node.isFull) return done(new DiskFault("full", "no space left"));
       node.saved = identity;
       done(undefined);
     });
@@ -48,5 +51,19 @@ describe("a node's identity, if no further entry is applied", () => {
     node.completeSaves();
     expect(node.saved).to.deep.equal({ stage: "wiped", voters: [], formatVersion: 3 });
     expect(identities.format).to.equal(3);
+  });
+});
+
+describe("a node's identity on a full disk", () => {
+  it("keeps the former voters until an entry is applied after space has been freed", () => {
+    const { node, identities } = joinedNode();
+    node.log.listed = true;
+    const votersAfterEntry = [true, false].map((isFull) => {
+      node.isFull = isFull;
+      identities.onConfigurationCommitted();
+      node.completeSaves();
+      return node.saved.voters;
+    });
+    expect(votersAfterEntry).to.deep.equal([["n0", "n1"], []]);
   });
 });
