@@ -296,7 +296,7 @@ const limitKeys: readonly ConfigKey[] = [
     "connectionAnswerBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Bytes of responses buffered for a client that is not reading.",
+    "Bytes of responses buffered for a client that is not reading. One response counts as at most half of this.",
   ),
   limit(
     "connectionsMax",
