@@ -1,6 +1,7 @@
 import { LogError } from "../base/errors.ts";
 import { type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
+import { pause } from "../io/pause.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
@@ -105,7 +106,7 @@ function* readWithRetries(ports: StreamPorts, reader: LedgerReader): Task<readon
       const mayPass = error instanceof LedgerFault && error.code === "bookies-unavailable";
       if (!mayPass || clock.monotonic() >= deadline) throw error;
     }
-    yield* wait<void>((done) => clock.at(clock.monotonic() + rereadPause, () => done(undefined, undefined)));
+    yield* pause(clock, rereadPause);
   }
 }
 
