@@ -19,7 +19,7 @@ describe("the PostgreSQL tutorial @slow", function () {
   });
 
   it("finds the lost update, as it and the README show", async () =>
-    expectExcerpt(await runTransfers(0, 20), blocks("text")[0] + codeBlocks("README.md", "text")[0]));
+    expectExcerpt(await runTransfers(0, 20), blocks("text")[0] + codeBlocks("README.md", "text")[1]));
 
   it("then finds the repeated payment", async () =>
     expectExcerpt(await runTransfers(1, 20), blocks("text")[1]));

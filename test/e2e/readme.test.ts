@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
+import { codeBlocks } from "../simulate/support/manuals.ts";
 import { projectRoot } from "../support/sources.ts";
 import { commandsOf, programsOf } from "./support/documents.ts";
 import { runProgram, Terminal } from "./support/terminal.ts";
@@ -68,8 +69,17 @@ describe("e2e: the README", function () {
     });
   }
 
+  it("shows the worker that the test of docs/QUEUES.md runs", () => {
+    expect(programsOf("README.md")[0].text).to.equal(programsOf("docs/QUEUES.md")[0].text);
+  });
+
+  it("shows lines of the report that the test of docs/RACES.md reproduces", () => {
+    const reportOf = (document: string) => codeBlocks(document, "text")[0].split("\n");
+    expect(reportOf("docs/RACES.md")).to.include.members(reportOf("README.md"));
+  });
+
   it("the program runs", async () => {
-    const [program] = programsOf("README.md");
+    const [, program] = programsOf("README.md");
     const ran = await runProgram(program?.text ?? "", terminal.peers);
     expect(ran.code, ran.stderr).to.equal(0);
     expect(ran.stdout.toString()).to.match(/^\d+ hello from a program\n$/);
