@@ -122,6 +122,7 @@ export function outcomeLines({ requests, condition, expected, kind }: RaceFindin
     statuses.map((status) => status || "(no response)").join(" and ");
   const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
   const statuses = requests.map(({ status }) => status);
+  const hasErrorInBody = kind === "error" && statuses.every((status) => status === 200);
   const happened =
     kind === "crash"
       ? `The service is killed after the last step of A below. The retry answers ${statusText(statuses.slice(1))}.`
@@ -129,7 +130,7 @@ export function outcomeLines({ requests, condition, expected, kind }: RaceFindin
   return [
     `${happened}${condition === "" ? "" : ` ${condition}`}`,
     ...requests
-      .filter(({ status, response }) => status >= 400 && response !== "")
+      .filter(({ status, response }) => (status >= 400 || hasErrorInBody) && response !== "")
       .map(({ side, response }) => `  ${side}: ${response}`),
     ...expected.flatMap(({ order, statuses, differences }, index) => {
       if (kind === "crash") return [`Compared with ${order}:`, ...indented(differences)];

@@ -36,8 +36,9 @@ export function staleReadOf(
       const write = steps.findLast((one) => one.by === otherSide[side] && one.writes.includes(table));
       if (write === undefined || steps.indexOf(commitOf(write, steps)) < i) return [];
       const actsLater = steps.indexOf(commitOf(steps[lastWrite] as Step, steps)) > steps.indexOf(write);
-      const score =
-        8 * Number(actsLater) + 6 * change + 6 * Number(tables.includes(table)) + Number(side === held);
+      // A query names its main table before those that it joins.
+      const tieBreak = Number(side === held) + Number(table === step.reads[0]) / 2;
+      const score = 8 * Number(actsLater) + 6 * change + 6 * Number(tables.includes(table)) + tieBreak;
       const next = ownWrites.find(({ writes }) => writes.includes(table)) ?? (ownWrites[0] as Step);
       return [{ step, side, table, write: next, score }];
     });
