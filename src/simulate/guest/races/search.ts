@@ -249,12 +249,14 @@ export class Search {
         : [...request.headers.filter(([name]) => !credentialHeader.test(name)), ...credentialsOf(at(as))];
     const isSameHost = request.host === at(a).request.host && !isCrash;
     const host = isSameHost ? this.context.service.otherInstanceOf(request.host) : request.host;
+    // A service that initializes itself in its first request may have a race only then.
+    const start = restarts && !isCrash ? ", right after a start" : "";
     const user = as === undefined ? "" : `, as the user of request ${as + 1}`;
     return {
       recorded: { A: at(a), B: at(b) },
       requests: { A: at(a).request, B: { ...request, host, headers } },
       origins: {
-        A: `request ${a + 1}${from === a ? "" : `, again before request ${b + 1}`}`,
+        A: `request ${a + 1}${from === a ? "" : `, again before request ${b + 1}`}${start}`,
         B: `request ${b + 1}${user}`,
       },
       isDouble: a === b && as === undefined,
