@@ -121,8 +121,30 @@ describe("findRaces on SQLite, Redis and memory", () => {
     const summary = await run(["/open", "/like", "/signup/ann"], { only: "POST /like: cache:likes" });
     expect(namesOf(summary)).to.deep.equal(["data POST /like: cache:likes"]);
     expect(summary.pairs.tried).to.equal(1);
-    const { warnings } = await run(["/like"], { only: "POST /like: typo" });
-    expect(warnings[0]).to.include('Only "POST /like: typo" was looked for');
+  });
+
+  it("passes a replay only if its route has no race, and all of its pairs were tried", async () => {
+    const renamed = await run(["/like"], { only: "POST /like: former" });
+    expect(namesOf(renamed)).to.deep.equal(["data POST /like: cache:likes"]);
+    const only = "POST /like-atomically: cache:likes";
+    expect((await run(["/like", "/like-atomically"], { only })).report).to.equal(undefined);
+    expect((await run(["/like-atomically"], { only, budgetSeconds: 0.001 })).error).to.include(
+      "not tried all",
+    );
+    expect((await run(["/like"], { only: "POST /lik: cache:likes" })).error).to.include('route "POST /lik"');
+  });
+
+  it("records a script whose requests cause work for longer than a connection is kept alive", async () => {
+    const summary = await search({
+      hosts,
+      async client() {
+        for (const path of ["/open", "/open", "/linger", "/linger", "/like"]) {
+          await (await fetch(`http://app${path}`, { method: "POST" })).text();
+          await new Promise((resolve) => setTimeout(resolve, 5));
+        }
+      },
+    });
+    expect(namesOf(summary), summary.report).to.deep.equal(["data POST /like: cache:likes"]);
   });
 
   it("passes an atomic command", async () => {

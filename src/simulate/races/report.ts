@@ -47,7 +47,9 @@ function wrappedNames(head: string, line: string): string[] {
 export function headline(summary: RaceSummary): string {
   const notes = summary.findings.length;
   const known = summary.accepted.length === 0 ? "" : "new ";
-  return failureOf(summary) ?? `Found no ${known}race${notes === 0 ? "" : `, and ${count(notes, "note")}`}.`;
+  const found = `Found no ${known}race${notes === 0 ? "" : `, and ${count(notes, "note")}`}`;
+  const incomplete = summary.pairs.remaining === 0 ? "" : ", but the search is incomplete";
+  return failureOf(summary) ?? `${found}${incomplete}.`;
 }
 
 /** @param only the name of the finding that was asked for. Other notes are shown without their statements. */

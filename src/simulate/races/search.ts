@@ -16,6 +16,9 @@ import { parseRaceOptions, type RaceConfig, type RaceSummary } from "./options.t
 import { racesPage } from "./page.ts";
 import { failureOf, isNote, racesText } from "./report.ts";
 
+/** A shorter search writes no progress to a log. */
+const quietLogMs = 15_000;
+
 /** Where a search was started, and how to start it again. */
 export interface RaceOrigin {
   /** The file that holds the options. */
@@ -50,7 +53,9 @@ export async function searchRaces(options: unknown, origin: RaceOrigin): Promise
   const unused = config.accept.filter(
     (name) => isComplete && !result.findings.some((finding) => hasName(finding, [name])),
   );
+  const isReplayOpen = only !== undefined && result.pairs.remaining > 0 && result.findings.length === 0;
   let summary: RaceSummary = {
+    ...(isReplayOpen && { error: "It has not tried all pairs that can show this finding." }),
     ...result,
     findings: result.findings.filter((finding) => !isAccepted(finding)),
     accepted: result.findings.filter(isAccepted),
@@ -88,9 +93,12 @@ function hasName({ name, otherNames }: RaceFinding, names: readonly string[]): b
 
 async function resultOf(config: RaceConfig, origin: RaceOrigin, stack: string): Promise<RaceResult> {
   let latest: RaceResult | undefined;
-  let line = new ProgressLine(() =>
-    process.stderr.isTTY ? progressText(config.plan.name, latest) : undefined,
-  );
+  const startedAt = performance.now();
+  const describe = (): string | undefined =>
+    process.stderr.isTTY || performance.now() - startedAt > quietLogMs
+      ? progressText(config.plan.name, latest)
+      : undefined;
+  let line = new ProgressLine(describe);
   const onProgress = (progress: RaceProgress): void => {
     const known = latest?.findings ?? [];
     latest = { findings: known, ...progress };
@@ -104,9 +112,7 @@ async function resultOf(config: RaceConfig, origin: RaceOrigin, stack: string): 
     line.stop();
     for (const { name } of news)
       process.stderr.write(`${config.plan.name}: found ${printable(JSON.stringify(name))}\n`);
-    line = new ProgressLine(() =>
-      process.stderr.isTTY ? progressText(config.plan.name, latest) : undefined,
-    );
+    line = new ProgressLine(describe);
   };
   let trial: Trial;
   try {

@@ -11,7 +11,10 @@ export interface StreamEnd {
 
 /** A method that returns true must call `release` later, between two turns. It is not called again until then. */
 export interface Interceptor {
-  /** These bytes are about to leave. Releasing them offers them again, with whatever was written meanwhile. */
+  /**
+   * These bytes are about to leave, and may be changed in place. Releasing them offers them again, with whatever was
+   * written meanwhile.
+   */
   holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean;
   /** These bytes have arrived, and the process is about to see them. */
   holdsRead(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean;

@@ -22,7 +22,10 @@ export function staleReadOf(
   serial: readonly SerialRun[],
   { tables }: Anomaly,
 ): StaleRead | undefined {
+  const isCacheStale = tables.some((table) => table.startsWith("a later "));
   const candidates = steps.flatMap((step, i) => {
+    // The miss only leads to the read whose result is then cached.
+    if (isCacheStale && step.kind === "redis") return [];
     const { by: side } = step;
     const lastWrite = steps.findLastIndex(({ by, writes }) => by === side && writes.length > 0);
     if (side === undefined || step.locks.length > 0 || lastWrite < i) return [];
@@ -60,7 +63,9 @@ export function remedyOf(
   const hasCalls = anomaly.tables.some((table) =>
     callees.some((host) => table === host || table === `${host} state`),
   );
-  const writing = steps.filter(({ by, writes }) => by !== undefined && writes.length > 0);
+  const writing = steps.filter(
+    ({ by, writes, shape }) => by !== undefined && writes.length > 0 && !/^P?EXPIRE/.test(shape),
+  );
   const isRedis = writing.every(({ kind }) => kind === "redis");
   const together = `Put the writes of a request into one ${isRedis ? "MULTI block or Lua script" : "transaction"}.`;
   if (anomaly.kind === "crash")
@@ -86,6 +91,8 @@ export function remedyOf(
   const write = stale.write.writes.includes(table) ? stale.write : undefined;
   if (hasCalls)
     return "Claim the work with one conditional write before the call, and give the call an idempotency key.";
+  if (step.kind === "redis" && write !== undefined && /^(DEL|UNLINK) /.test(write.shape))
+    return "Act only if DEL has removed the key, or use GETDEL.";
   if (step.kind === "redis")
     return /^(get|exists) /i.test(step.shape)
       ? "Use one atomic command, such as INCR or SET … NX, or a Lua script."
@@ -101,7 +108,7 @@ export function remedyOf(
     return `Make the update atomic, with the check in its WHERE clause (SET n = n - 1 WHERE n > 0), or ${exclusively}.`;
   if (write?.shape.startsWith("delete ") && isReinserted)
     return `Add a unique index to ${table}, or lock the parent row before its rows are replaced.`;
-  if (write?.shape.startsWith("delete "))
+  if (write?.shape.startsWith("delete ") && hasFoundNothing(write))
     return `Act only if the DELETE has removed a row, or ${exclusively}.`;
   const isLookup =
     (hasFoundNothing(step) || write === step) && !/ ([<>]=?|between|overlaps|&) /.test(step.shape);

@@ -4,7 +4,7 @@ import { staleReadOf } from "./cause.ts";
 import type { Context } from "./context.ts";
 import { tablesOf } from "./data.ts";
 import type { Exclusion } from "./effects.ts";
-import { type Findings, findingName, type Witness } from "./findings.ts";
+import type { Findings, Witness } from "./findings.ts";
 import { type Anomaly, Judge } from "./judge.ts";
 import {
   commitOf,
@@ -30,8 +30,6 @@ export interface Ledger {
   readonly findings: Findings;
   readonly isExcluded: Exclusion;
   readonly masked: Set<string>;
-  /** The name of the only finding that is wanted. */
-  readonly only: string | undefined;
   trials: number;
 }
 
@@ -179,13 +177,8 @@ export class Examination {
     const reported: Witness[] = [];
     for (const experiment of this.experiments) {
       const suspect = this.witnessOf(experiment, []);
-      if (
-        suspect === undefined ||
-        !ledger.findings.isNews(suspect) ||
-        reported.some((other) => isVariant(suspect, other))
-      )
-        continue;
-      if (ledger.only !== undefined && findingName(suspect) !== ledger.only) continue;
+      if (suspect === undefined || !ledger.findings.isNews(suspect)) continue;
+      if (!ledger.findings.isWanted(suspect) && reported.some((other) => isVariant(suspect, other))) continue;
       const witness = yield* this.confirm(experiment);
       if (witness === undefined || !ledger.findings.isNews(witness)) continue;
       ledger.findings.add(witness);

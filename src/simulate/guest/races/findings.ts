@@ -29,6 +29,10 @@ export function findingName({ pair: { recorded }, anomaly, stale }: Witness): st
   return `${routes}: ${anomaly.kind === "data" ? tables[0] : anomaly.kind}`;
 }
 
+export function routesIn(name: string): string[] {
+  return name.replace(/: .*/s, "").split(" with ");
+}
+
 interface Entry {
   readonly finding: RaceFinding;
   readonly rank: number;
@@ -42,14 +46,28 @@ export class Findings {
   /** Counts the changes of `all`. */
   version = 0;
   private readonly callees: readonly string[];
+  private readonly only: string | undefined;
   private readonly byName = new Map<string, Entry>();
 
-  /** @param callees the stand-ins. */
-  constructor(callees: readonly string[]) {
+  /**
+   * @param callees the stand-ins.
+   * @param only the name of the only finding that is wanted.
+   */
+  constructor(callees: readonly string[], only: string | undefined) {
     this.callees = callees;
+    this.only = only;
+  }
+
+  get hasWanted(): boolean {
+    return this.only !== undefined && this.byName.has(this.only);
+  }
+
+  isWanted(witness: Witness): boolean {
+    return findingName(witness) === this.only;
   }
 
   get all(): RaceFinding[] {
+    if (this.hasWanted) return [(this.byName.get(this.only as string) as Entry).finding];
     const byCause = new Map<string, RaceFinding>();
     for (const { finding, cause, routes } of [...this.byName.values()].sort((a, b) => a.rank - b.rank)) {
       const first = byCause.get(cause);
@@ -63,9 +81,15 @@ export class Findings {
     return [...byCause.values()];
   }
 
-  /** Whether it would add to the report. */
+  /**
+   * Whether it would add to the report. A replay also keeps the other findings of its route until it has its own,
+   * because after a partial fix the same race can show under another name.
+   */
   isNews(witness: Witness): boolean {
-    const known = this.byName.get(findingName(witness));
+    const name = findingName(witness);
+    if (this.only !== undefined && !routesIn(name).some((route) => routesIn(this.only ?? "").includes(route)))
+      return false;
+    const known = this.byName.get(name);
     if (known === undefined || rankOf(witness) < known.rank) return true;
     return rankOf(witness) === known.rank && !known.routes.has(partnerOf(witness));
   }

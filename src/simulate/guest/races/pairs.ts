@@ -62,12 +62,29 @@ export function planPairs(recording: readonly Recorded[], background: ReadonlySe
     .filter(({ score }) => score > 0)
     .sort((x, y) => y.score - x.score || x.b.index - x.a.index - (y.b.index - y.a.index))
     .filter(({ a, b }) => isNew("with", a, b));
-  return [
+  const planned: PairPlan[] = [
     ...doubles.map(double),
     ...doubles.filter(({ status }) => isSuccess(status)).map((one) => ({ ...double(one), isAtLimit: true })),
     ...doubles.flatMap((one) => otherUsers(one, recording).map((as) => ({ ...double(one), as }))),
     ...mixed.map(({ a, b }) => ({ a: a.index, b: b.index, from: a.index })),
   ];
+  return inRounds(planned, recording);
+}
+
+/** Every combination of routes is tried once before any is tried again, in case the budget runs out. */
+function inRounds(pairs: readonly PairPlan[], recording: readonly Recorded[]): PairPlan[] {
+  const counts = new Map<string, number>();
+  const ranked = pairs.map((pair) => {
+    const { a, b, as, isAtLimit } = pair;
+    const [first, second] = [recording[a], recording[b]] as [Recorded, Recorded];
+    const routes = [first.route, second.route].sort();
+    const user = as === undefined ? "" : `${credentialsOf(recording[as] as Recorded)}`;
+    const key = JSON.stringify([routes, a === b, isAtLimit, user]);
+    const earlier = counts.get(key) ?? 0;
+    counts.set(key, earlier + 1);
+    return { pair, earlier };
+  });
+  return ranked.sort((x, y) => x.earlier - y.earlier).map(({ pair }) => pair);
 }
 
 /** It may write in another state. */

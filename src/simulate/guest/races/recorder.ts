@@ -131,6 +131,7 @@ export class Recorder {
   }
 
   private holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean {
+    if (end.peer === clientName) refuseKeepAlive(bytes);
     if (end.host !== clientName || !this.context.service.includes(end.peer)) return false;
     const record = decodeRecord(bytes);
     if (typeof record === "object") {
@@ -147,4 +148,15 @@ export class Recorder {
     }
     return method !== undefined && this.waiting.push({ end, release }) > 0;
   }
+}
+
+/**
+ * Makes the script open a connection for each request. The next one is held until the service is idle, and the service
+ * would close a connection that it has kept for that long.
+ */
+function refuseKeepAlive(response: Uint8Array): void {
+  const bytes = Buffer.from(response.buffer, response.byteOffset, response.length);
+  const [head = ""] = bytes.toString("latin1", 0, headBytesMax).split("\r\n\r\n", 1);
+  const at = head.search(/(?<=\r\nconnection: )keep-alive/i);
+  if (at >= 0 && head.startsWith("HTTP/1.")) bytes.write("close".padStart("keep-alive".length), at, "latin1");
 }

@@ -5,7 +5,7 @@ import type { Context } from "./context.ts";
 import { changedRows, type State, tablesOf } from "./data.ts";
 import { Examination, type Ledger, laterEffects, type Verdict } from "./examination.ts";
 import { Exclusions } from "./exclusions.ts";
-import { Findings } from "./findings.ts";
+import { Findings, routesIn } from "./findings.ts";
 import { credentialsOf, type PairPlan, planPairs } from "./pairs.ts";
 import { type Recorded, Recorder, type ScriptFailure } from "./recorder.ts";
 import { renewedTables } from "./renewals.ts";
@@ -24,6 +24,8 @@ const repeatsMax = 10;
 
 export class Search {
   readonly warnings: string[] = [];
+  /** See `RaceResult`. */
+  error: string | undefined;
   private readonly context: Context;
   private readonly plan: RacePlan;
   private readonly onProgress: () => void;
@@ -51,10 +53,9 @@ export class Search {
     const callees = context.run.plan.hosts.filter(({ standIn }) => standIn).map(({ name }) => name);
     const { isExcluded } = this.exclusions;
     this.ledger = {
-      findings: new Findings(callees),
+      findings: new Findings(callees, plan.only),
       isExcluded,
       masked: new Set(),
-      only: plan.only,
       trials: 0,
     };
   }
@@ -74,6 +75,7 @@ export class Search {
         .filter((name) => !name.startsWith("a later "))
         .sort(),
       warnings: this.warnings,
+      ...(this.error !== undefined && { error: this.error }),
     };
   }
 
@@ -87,6 +89,11 @@ export class Search {
     if (!Array.isArray(recording)) return recording;
     isSearching();
     this.script = this.recording = recording;
+    const unknown = routesIn(this.plan.only ?? "").find(
+      (name) => !recording.some(({ route }) => route === name),
+    );
+    if (this.plan.only !== undefined && unknown !== undefined)
+      this.error = `The script sends no request with the route ${JSON.stringify(unknown)}. Copy the finding's name from a report.`;
     yield* data.generateIdsFor("replaying");
     this.caches = new Caches(recording);
     const written = new Set(recording.flatMap(({ steps }) => steps.flatMap(({ writes }) => writes)));
@@ -115,13 +122,14 @@ export class Search {
   }
 
   private get isOver(): boolean {
-    return performance.now() > this.deadline || (this.plan.only !== undefined && this.findingsVersion > 0);
+    return performance.now() > this.deadline || this.ledger.findings.hasWanted;
   }
 
   private enqueue(job: Job): void {
     const { only } = this.plan;
     const isWanted =
-      only === undefined || [job.a, job.b].some((index) => only.includes(`${this.script[index]?.route}`));
+      only === undefined ||
+      [job.a, job.b].some((index) => routesIn(only).includes(`${this.script[index]?.route}`));
     if (isWanted) this.open.add(job);
     else this.skipped += 1;
   }

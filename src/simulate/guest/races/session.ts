@@ -72,7 +72,6 @@ export class RaceSession {
       );
       sentVersion = search.findingsVersion;
     });
-    let stoppedBy: { error: string } | undefined;
     try {
       yield* sleep(run, startUpMicros);
       yield* data.open(supervisors, () => service.kill());
@@ -83,8 +82,8 @@ export class RaceSession {
       if (failure !== undefined) return run.fail(failure.kind, clientName, failure.message, failure.detail);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      stoppedBy = { error: `It cannot read or restore the data: ${error.message}` };
+      search.error = `It cannot read or restore the data: ${error.message}`;
     }
-    run.returned = { value: secrets.masked({ ...search.result, ...stoppedBy }), at: run.now };
+    run.returned = { value: secrets.masked(search.result), at: run.now };
   }
 }

@@ -69,6 +69,10 @@ const routes = {
       "if redis.call('sadd', KEYS[1], ARGV[1]) == 1 then redis.call('rpush', KEYS[2], ARGV[1]) end";
     await redis().eval(script, 2, "orders", "shipments", id);
   },
+  // It goes on for 8 s after its response.
+  linger() {
+    for (let ms = 500; ms <= 8_000; ms += 500) setTimeout(() => redis().incr("lingered"), ms);
+  },
   login: (name) => void sessions.add(name),
   // It works once for each login, which no restore and no restart repeats.
   async redeem(name) {
