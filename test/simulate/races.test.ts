@@ -147,6 +147,24 @@ describe("findRaces on SQLite, Redis and memory", () => {
     expect(namesOf(summary), summary.report).to.deep.equal(["data POST /like: cache:likes"]);
   });
 
+  it("sends a request as another user, who appears later in the script", async () => {
+    const summary = await search({
+      hosts,
+      async client() {
+        const post = (path, user) =>
+          fetch(`http://app${path}`, { method: "POST", headers: { authorization: user } });
+        await post("/form-team", "user-ann");
+        await post("/leave-team", "user-ann");
+        await post("/open", "user-bob");
+      },
+    });
+    const [race] = summary.findings;
+    expect([race?.kind, race?.requests[1].origin], summary.report).to.deep.equal([
+      "data",
+      "request 2, as the user of request 3",
+    ]);
+  });
+
   it("passes an atomic command", async () => {
     const { report, trials } = await run(["/like-atomically"]);
     expect([report, trials > 0]).to.deep.equal([undefined, true]);

@@ -2,7 +2,7 @@
 import type { Anomaly } from "./judge.ts";
 import { commitOf, nameOf } from "./points.ts";
 import { otherSide, type SerialRun } from "./runner.ts";
-import { hasFoundNothing, resultOf, type Side, type Step } from "./steps.ts";
+import { hasFoundNothing, isExtension, resultOf, type Side, type Step } from "./steps.ts";
 
 export interface StaleRead {
   readonly step: Step;
@@ -42,7 +42,8 @@ export function staleReadOf(
       // A query names its main table before those that it joins.
       const tieBreak = Number(side === held) + Number(table === step.reads[0]) / 2;
       const score = 8 * Number(actsLater) + 6 * change + 6 * Number(tables.includes(table)) + tieBreak;
-      const next = ownWrites.find(({ writes }) => writes.includes(table)) ?? (ownWrites[0] as Step);
+      const next =
+        ownWrites.find((one) => one.writes.includes(table) && !isExtension(one)) ?? (ownWrites[0] as Step);
       return [{ step, side, table, write: next, score }];
     });
   });
@@ -64,7 +65,7 @@ export function remedyOf(
     callees.some((host) => table === host || table === `${host} state`),
   );
   const writing = steps.filter(
-    ({ by, writes, shape }) => by !== undefined && writes.length > 0 && !/^P?EXPIRE/.test(shape),
+    (step) => step.by !== undefined && step.writes.length > 0 && !isExtension(step),
   );
   const isRedis = writing.every(({ kind }) => kind === "redis");
   const together = `Put the writes of a request into one ${isRedis ? "MULTI block or Lua script" : "transaction"}.`;

@@ -117,12 +117,14 @@ function relationOf([a, b]: readonly Recorded[]): boolean[] {
   ];
 }
 
-/** The earlier requests that have other credentials, one for each. */
+/** The nearest requests that have other credentials, one for each. A later one may be of a user who has logged in. */
 function otherUsers(one: Recorded, recording: readonly Recorded[]): number[] {
   const own = `${credentialsOf(one)}`;
-  const latest = new Map(
-    recording.slice(0, one.index).map((other) => [`${credentialsOf(other)}`, other.index]),
-  );
-  const others = [...latest].filter(([credentials]) => credentials !== "" && credentials !== own);
-  return own === "" ? [] : others.slice(-otherUsersMax).map(([, index]) => index);
+  const nearest = new Map<string, number>();
+  for (const other of [...recording.slice(0, one.index).reverse(), ...recording.slice(one.index)]) {
+    const credentials = `${credentialsOf(other)}`;
+    if (credentials !== "" && credentials !== own && !nearest.has(credentials))
+      nearest.set(credentials, other.index);
+  }
+  return own === "" ? [] : [...nearest.values()].slice(0, otherUsersMax);
 }

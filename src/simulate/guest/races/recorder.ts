@@ -10,7 +10,7 @@ import { tablesWithNewTimesOnly } from "./effects.ts";
 import { type HttpRequest, MessageReader } from "./http-message.ts";
 import { routeOf } from "./names.ts";
 import { responseWithin } from "./service.ts";
-import { quietMin, type Step } from "./steps.ts";
+import { isExtension, quietMin, type Step } from "./steps.ts";
 import type { Changes, Row } from "./stores/store.ts";
 import { type Task, until } from "./task.ts";
 
@@ -27,7 +27,7 @@ export interface Recorded {
   readonly steps: readonly Step[];
   /** The tables that changed, including by work after its response. */
   readonly changed: ReadonlySet<string>;
-  /** Those of them in which only times changed. */
+  /** The tables in which it changed only times, or the lifetime of keys. */
   readonly renewed: ReadonlySet<string>;
   readonly changes: Changes<Row>;
   /** After this long without a step, that work is over. */
@@ -123,6 +123,8 @@ export class Recorder {
       yield* data.watch();
     const changes = changedRows(base, yield* data.capture());
     const [changed, renewed] = [tablesOf(changes), tablesWithNewTimesOnly(changes)];
+    for (const table of steps.filter(isExtension).flatMap(({ writes }) => writes))
+      if (steps.every((step) => isExtension(step) || !step.writes.includes(table))) renewed.add(table);
     const later = log.steps.filter(({ by, event }) => by !== undefined && event.at >= respondedAt);
     const pauses = later.map(({ event }, i) => event.at - (later[i - 1]?.event.at ?? respondedAt));
     const quiet = quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);

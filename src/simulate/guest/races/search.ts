@@ -143,10 +143,10 @@ export class Search {
   private *retryWithNewRecordings(reasons: Map<Job, string>): Task {
     const hopeless = new Set<number>();
     // Each recording stops after the pair, in case the script logs out. It then serves the earlier pairs too.
-    for (const job of [...this.open].sort((x, y) => y.b - x.b || y.a - x.a)) {
+    for (const job of [...this.open].sort((x, y) => lastOf(y) - lastOf(x) || y.a - x.a)) {
       if (this.isOver || hopeless.has(job.a) || hopeless.has(job.b)) continue;
       if (this.recording !== this.script && (yield* this.attempt(job, false, reasons))) continue;
-      if (!(yield* this.recordAgain(job.b + 1))) return;
+      if (!(yield* this.recordAgain(lastOf(job) + 1))) return;
       if (!(yield* this.attempt(job, false, reasons)) && job.a === job.b) hopeless.add(job.a);
     }
   }
@@ -216,7 +216,7 @@ export class Search {
   }
 
   private *examine(job: Job, restarts: boolean): Task<Verdict> {
-    if (job.b >= this.recording.length)
+    if (lastOf(job) >= this.recording.length)
       return { type: "unrepeatable", reason: "the script cannot be run again" };
     let pair = this.pairOf(job, restarts);
     if (job.isAtLimit) {
@@ -276,4 +276,9 @@ export class Search {
       restarts,
     };
   }
+}
+
+/** The last request of the script that it uses. */
+function lastOf({ b, as = 0 }: Job): number {
+  return Math.max(b, as);
 }

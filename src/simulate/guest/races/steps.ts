@@ -39,6 +39,11 @@ export function resultOf({ event }: Step): string | undefined {
   return event.response && `${event.response.status} ${event.response.body}`.trim();
 }
 
+/** Whether it only extends the life of a Redis key. */
+export function isExtension({ shape }: Footprint): boolean {
+  return /^P?EXPIRE/.test(shape);
+}
+
 export function hasFoundNothing(step: Step): boolean {
   return foundNothing.test(resultOf(step) ?? "null");
 }

@@ -73,6 +73,15 @@ const routes = {
   linger() {
     for (let ms = 500; ms <= 8_000; ms += 500) setTimeout(() => redis().incr("lingered"), ms);
   },
+  "form-team": () =>
+    redis()
+      .sadd("team", "user-ann", "user-bob")
+      .then(() => 200),
+  // The last member must stay.
+  async "leave-team"(_, request) {
+    if ((await redis().scard("team")) < 2) return 409;
+    await redis().srem("team", request.headers.authorization);
+  },
   login: (name) => void sessions.add(name),
   // It works once for each login, which no restore and no restart repeats.
   async redeem(name) {
