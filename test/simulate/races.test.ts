@@ -165,6 +165,11 @@ describe("findRaces on SQLite, Redis and memory", () => {
     ]);
   });
 
+  it("finds a race on Redis after a session lookup on the same connection", async () => {
+    const summary = await run(["/like-in-session"]);
+    expect(namesOf(summary), summary.report).to.deep.equal(["data POST /like-in-session: cache:likes"]);
+  });
+
   it("passes an atomic command", async () => {
     const { report, trials } = await run(["/like-atomically"]);
     expect([report, trials > 0]).to.deep.equal([undefined, true]);

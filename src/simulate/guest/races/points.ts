@@ -59,10 +59,14 @@ export function pointsOf(
   const theirs = others.flatMap((trace) => trace.steps);
   const isShared = (step: Step): boolean => theirs.some((other) => conflicts(step, other));
   const first = steps.findIndex(isShared);
+  const sharesRedis = steps.slice(0, -1).some((step) => step.kind === "redis" && isShared(step));
   return steps.flatMap((step, i): Point[] => {
     const next = steps[i + 1];
     const at = { side, after: nameOf(step, steps) };
-    if (first < 0 || i < first || at.after.nth >= occurrencesMax) return [];
+    if (first < 0 || at.after.nth >= occurrencesMax) return [];
+    // A held reply also holds the other request's replies on that connection, such as that of its session lookup.
+    // Holding an earlier one lets both requests go on from there in step.
+    if (i < first) return step.kind === "redis" && sharesRedis ? [{ ...at, holds: "reply" }] : [];
     // A statement that reads and writes can miss what another one has not committed yet.
     const commitsItself = step.kind === "postgres" && step.reads.length > 0 && step.writes.length > 0;
     const own: Point[] =

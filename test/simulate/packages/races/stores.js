@@ -82,6 +82,10 @@ const routes = {
     if ((await redis().scard("team")) < 2) return 409;
     await redis().srem("team", request.headers.authorization);
   },
+  async "like-in-session"() {
+    await redis().get("session");
+    await increment("likes");
+  },
   login: (name) => void sessions.add(name),
   // It works once for each login, which no restore and no restart repeats.
   async redeem(name) {
