@@ -909,7 +909,6 @@ interface FindRacesOptions<Data = undefined, Prepared = unknown> extends Pick<Si
   readonly ignore?: readonly string[];
   readonly accept?: readonly string[];
   readonly only?: string;
-  readonly crashes?: boolean;
   readonly budgetSeconds?: number;
 }
 
@@ -1688,7 +1687,7 @@ declare class RaceError extends Error {
 
 interface RaceFinding {
   readonly name: string;
-  readonly kind: "data" | "exit" | "crash" | "response" | "error";
+  readonly kind: "data" | "exit" | "response" | "error";
   readonly requests: readonly RaceRequest[];
   readonly condition: string;
   readonly expected: readonly {
@@ -1705,7 +1704,6 @@ interface RaceFinding {
 interface RacePlan {
   readonly ignore: readonly string[];
   readonly only: string | undefined;
-  readonly crashes: boolean;
   readonly budgetMs: number | undefined;
 }
 

@@ -127,7 +127,7 @@ create table charges (order_id int, units int);`,
   });
 
   it("stops at Ctrl-C, and reports what it has found", async () => {
-    const child = spawn(process.execPath, [...command, "shop.cjs", "--requests", "session.har", "--crashes"]);
+    const child = spawn(process.execPath, [...command, "shop.cjs", "--requests", "session.har"]);
     let [stdout, stderr] = ["", ""];
     child.stdout.on("data", (data) => (stdout += data));
     child.stderr.on("data", (data) => {

@@ -29,9 +29,9 @@ create table visits as select now() as expires;`;
     expect(namesOf(summary), summary.report).to.deep.equal(["data POST /device: devices"]);
   });
 
-  it("tries crashes even if the script cannot run a second time", async () => {
-    const summary = await search({ ...service, ...posting("/install", "/transfer"), crashes: true });
-    expect(namesOf(summary), summary.report).to.deep.equal(["crash POST /transfer: crash"]);
+  it("restarts the service for a pair even if the script cannot run a second time", async () => {
+    const { pairs, report } = await search({ ...service, ...posting("/install", "/limited") });
+    expect(pairs, report).to.deep.include({ tried: 1, notJudged: [] });
   });
 
   it("does not pair requests that only extend their session", async () => {

@@ -96,7 +96,7 @@ describe("findRaces on SQLite, Redis and memory", () => {
   });
 
   it("restores a SQLite file that the service has not opened again after a restart", async () => {
-    const summary = await run(["/open", "/ticket", "/signup/ann"], { crashes: true });
+    const summary = await run(["/open", "/ticket", "/signup/ann"]);
     expect(summary.error).to.equal(undefined);
     expect(summary.pairs, summary.report).to.deep.include({ notJudged: [], remaining: 0 });
     expect(namesOf(summary)).to.deep.equal(["data POST /signup/ann: users"]);
@@ -189,12 +189,6 @@ describe("findRaces on SQLite, Redis and memory", () => {
       report,
     ).to.deep.equal(["exit"]);
     expect(report).to.include("count");
-  });
-
-  it("finds two writes that a crash separates, and passes one script that makes both", async () => {
-    const summary = await run(["/order/o1", "/order-atomically/o2", "/like-atomically"], { crashes: true });
-    expect(namesOf(summary), summary.report).to.deep.equal(["crash POST /order/o1: crash"]);
-    expect(summary.report).to.include("shipments lacks a row");
   });
 
   it("lists a pair that it cannot repeat as not judged, and fails if that was the only one", async () => {

@@ -19,7 +19,6 @@ export interface RacesOptions extends ServiceOptions {
   readonly ignore?: readonly string[];
   readonly accept?: readonly string[];
   readonly only?: string;
-  readonly crashes?: boolean;
   /** In milliseconds. */
   readonly budget?: number;
   readonly seed?: number;
@@ -77,7 +76,6 @@ export function racesProgram(): Command {
       repeatable(),
     )
     .option("--only <finding>", "replay only the finding with this name")
-    .option("--crashes", "also kill the service during each writing request")
     .option("--budget <time>", "stop searching after this much real time, such as 5m", (text) =>
       durationMs(withUnit(text)),
     )

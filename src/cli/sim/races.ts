@@ -92,7 +92,7 @@ async function search(program: Command, argv: readonly string[], signal: AbortSi
       data: { url, ...(selection && { recording: selection.recording, headers }) },
       ...{ root, name, signal, watchdogSeconds },
       ...{ ignore: options.ignore, accept: options.accept, only: options.only },
-      ...{ crashes: options.crashes, seed: options.seed },
+      seed: options.seed,
       budgetSeconds: options.budget && options.budget / 1_000,
     },
     {

@@ -83,7 +83,6 @@ export interface RacePlan {
   readonly ignore: readonly string[];
   /** The name of the one finding to look for. */
   readonly only: string | undefined;
-  readonly crashes: boolean;
   /** The real time after which no further pair starts. */
   readonly budgetMs: number | undefined;
 }

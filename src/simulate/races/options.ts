@@ -2,7 +2,7 @@ import { type Config, parseOptions } from "../config.ts";
 import { requestedBudgetMs } from "../environment.ts";
 import type { RaceResult } from "../guest/races/results.ts";
 import type { SimulateOptions } from "../options.ts";
-import { checkedString, fieldsOf, flagOf, listOf, secondsOf } from "../values.ts";
+import { checkedString, fieldsOf, listOf, secondsOf } from "../values.ts";
 
 /** The options of `findRaces`. `client` is a script that sends the requests of a happy path, one after the other. */
 export interface FindRacesOptions<Data = undefined, Prepared = unknown>
@@ -27,8 +27,6 @@ export interface FindRacesOptions<Data = undefined, Prepared = unknown>
   readonly accept?: readonly string[];
   /** Looks only for the finding with this name. */
   readonly only?: string;
-  /** Also kills the service between the effects of each request, and retries the request. Default: false. */
-  readonly crashes?: boolean;
   /** The real time after which no further pair is tried. Default: no limit. */
   readonly budgetSeconds?: number;
 }
@@ -49,19 +47,18 @@ const sharedKeys: readonly (keyof FindRacesOptions & keyof SimulateOptions)[] = 
   ...(["hosts", "setup", "client", "data", "env", "alias", "seed", "timeoutSeconds"] as const),
   ...(["watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "signal", "name"] as const),
 ];
-const ownKeys: readonly (keyof FindRacesOptions)[] = ["ignore", "accept", "only", "crashes", "budgetSeconds"];
+const ownKeys: readonly (keyof FindRacesOptions)[] = ["ignore", "accept", "only", "budgetSeconds"];
 const daySeconds = 86_400;
 
 /** @param file the file that holds the options. @throws OptionError for the first invalid option. */
 export async function parseRaceOptions(value: unknown, file: string): Promise<RaceConfig> {
   const fields = fieldsOf("the options of findRaces", value, [...sharedKeys, ...ownKeys]);
-  const { ignore = [], accept = [], only, crashes = false, budgetSeconds, ...shared } = fields;
+  const { ignore = [], accept = [], only, budgetSeconds, ...shared } = fields;
   const ownBudgetMs =
     budgetSeconds === undefined ? undefined : secondsOf("budgetSeconds", budgetSeconds, daySeconds) / 1_000;
   const races = {
     ignore: listOf("ignore", ignore, checkedString),
     only: only === undefined ? undefined : checkedString("only", only),
-    crashes: flagOf("crashes", crashes),
     budgetMs: requestedBudgetMs() ?? ownBudgetMs,
   };
   const accepted = listOf("accept", accept, checkedString);

@@ -13,7 +13,6 @@ const maskedMax = 40;
 export const explanations: Readonly<Record<RaceFinding["kind"], string>> = {
   data: "No order of these requests leaves this data.",
   exit: "These requests make the service exit, which neither order does.",
-  crash: "After a crash and a retry, the data is that of neither one execution nor two.",
   response: "The data is right, but no order of these requests gives these responses.",
   error: "The data is right, but a request fails, which it does in neither order.",
 };
@@ -102,19 +101,14 @@ export function titleOf(finding: RaceFinding): string {
   return `${isNote(finding) ? "Note" : "Race"} ${JSON.stringify(finding.name)}`;
 }
 
-export function requestLines({ requests: [a, b], kind }: RaceFinding): string[] {
+export function requestLines({ requests: [a, b] }: RaceFinding): string[] {
   if (a === undefined || b === undefined) return [];
   const sent = ({ method, path, body }: RaceRequest): string =>
     `${method} ${path}${body === "" ? "" : ` ${body}`}`;
   const where = ({ host }: RaceRequest): string => (a.host === b.host ? "" : ` to ${host}`);
   const isAgain =
     sent(a) === sent(b) && a.origin.startsWith(b.origin) && !/\d/.test(a.origin[b.origin.length] ?? "");
-  const second =
-    kind === "crash"
-      ? "the retry, after a restart"
-      : isAgain
-        ? `the same again${where(b)}`
-        : `${sent(b)} (${b.origin}${where(b)})`;
+  const second = isAgain ? `the same again${where(b)}` : `${sent(b)} (${b.origin}${where(b)})`;
   return [`A: ${sent(a)} (${a.origin}${where(a)})`, `B: ${second}`];
 }
 
@@ -125,17 +119,13 @@ export function outcomeLines({ requests, condition, expected, kind }: RaceFindin
   const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
   const statuses = requests.map(({ status }) => status);
   const hasErrorInBody = kind === "error" && statuses.every((status) => status === 200);
-  const happened =
-    kind === "crash"
-      ? `The service is killed after the last step of A below. The retry answers ${statusText(statuses.slice(1))}.`
-      : `Together they answer ${statusText(statuses)}.`;
+  const happened = `Together they answer ${statusText(statuses)}.`;
   return [
     `${happened}${condition === "" ? "" : ` ${condition}`}`,
     ...requests
       .filter(({ status, response }) => (status >= 400 || hasErrorInBody) && response !== "")
       .map(({ side, response }) => `  ${side}: ${response}`),
     ...expected.flatMap(({ order, statuses, differences }, index) => {
-      if (kind === "crash") return [`Compared with ${order}:`, ...indented(differences)];
       const answers = `${order} answer ${statusText(statuses)}.`;
       if (differences.length === 0) return answers;
       return `${differences}` === `${expected[index - 1]?.differences}`

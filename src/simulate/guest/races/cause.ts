@@ -69,10 +69,6 @@ export function remedyOf(
   );
   const isRedis = writing.every(({ kind }) => kind === "redis");
   const together = `Put the writes of a request into one ${isRedis ? "MULTI block or Lua script" : "transaction"}.`;
-  if (anomaly.kind === "crash")
-    return new Set(writing.map(({ event }) => event.to)).size > 1
-      ? "Record the intent in the same transaction as the data, and let a worker act on it with an idempotency key (an outbox)."
-      : together;
   if (failedWith(/^ERROR 40P01/))
     return "Lock rows in the same order in every transaction, such as by id, or retry after a deadlock.";
   if (anomaly.kind !== "data" && failedWith(/^ERROR 23505|^SQLITE_CONSTRAINT_(UNIQUE|PRIMARYKEY)/))

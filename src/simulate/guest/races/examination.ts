@@ -5,16 +5,8 @@ import type { Context } from "./context.ts";
 import { tablesOf } from "./data.ts";
 import type { Exclusion } from "./effects.ts";
 import type { Findings, Witness } from "./findings.ts";
-import { type Anomaly, Judge } from "./judge.ts";
-import {
-  commitOf,
-  likeliestPoints,
-  nameOf,
-  type Point,
-  pointsOf,
-  relevantSteps,
-  type Trace,
-} from "./points.ts";
+import { Judge } from "./judge.ts";
+import { likeliestPoints, type Point, pointsOf, relevantSteps, type Trace } from "./points.ts";
 import { otherSide, type Pair, Runner, type SerialRun, type Trial } from "./runner.ts";
 import { isSuccess } from "./service.ts";
 import type { Side, Step } from "./steps.ts";
@@ -37,7 +29,6 @@ export interface Ledger {
 interface Experiment {
   readonly side: Side;
   readonly stall: Micros;
-  readonly isCrash: boolean;
   readonly trial: Trial;
   repeat(): Task<Trial>;
 }
@@ -104,20 +95,6 @@ export class Examination {
     return yield* this.conclude();
   }
 
-  /** Kills the service before each effect of A that follows another one. */
-  *crash(): Task<Verdict> {
-    const reason = yield* this.runOrders();
-    if (reason !== undefined) return { type: "unrepeatable", reason };
-    const { steps } = this.relevant((this.serial[0] as SerialRun).traces.A);
-    for (const step of laterEffects(steps)) {
-      const previous = steps[steps.indexOf(step) - 1] as Step;
-      const repeat = (): Task<Trial> =>
-        this.runner.crashed(step, nameOf(step, steps), nameOf(previous, steps));
-      yield* this.experiment({ side: "A", stall: 0, isCrash: true, repeat });
-    }
-    return yield* this.conclude();
-  }
-
   /** @returns why the request that was recorded in this state now does something else. */
   private *runOrders(): Task<string | undefined> {
     for (const first of this.orders) {
@@ -148,7 +125,7 @@ export class Examination {
 
   private tryPoint(point: Point, stall: Micros): Task<Trial | undefined> {
     const repeat = (): Task<Trial> => this.runner.interleaved(point, this.serial, stall);
-    return this.experiment({ side: point.side, stall, isCrash: false, repeat });
+    return this.experiment({ side: point.side, stall, repeat });
   }
 
   /** @returns undefined if the request could not be interrupted. */
@@ -210,7 +187,7 @@ export class Examination {
         (step) => step.writes.length > 0 && !traces.A.steps.includes(step) && !traces.B.steps.includes(step),
       ),
     );
-    for (const first of hasLaterWork && !experiment.isCrash ? this.orders : [])
+    for (const first of hasLaterWork ? this.orders : [])
       if (
         this.judge(repeats, experiment.stall > 0).areEqual(
           yield* this.runner.serial(first, true),
@@ -222,16 +199,13 @@ export class Examination {
   }
 
   /** @param repeats all runs of the experiment, once it has been repeated. */
-  private witnessOf(
-    { trial, side, stall, isCrash }: Experiment,
-    repeats: readonly Trial[],
-  ): Witness | undefined {
-    const judge = this.judge(repeats, stall > 0 || isCrash);
+  private witnessOf({ trial, side, stall }: Experiment, repeats: readonly Trial[]): Witness | undefined {
+    const judge = this.judge(repeats, stall > 0);
     if (judge.instability() !== undefined || !repeats.every((other) => judge.areEqual(trial, other)))
       return undefined;
-    const anomaly: Anomaly | undefined = isCrash ? judge.crash(trial) : judge.interleaving(trial);
+    const anomaly = judge.interleaving(trial);
     if (anomaly === undefined) return undefined;
-    const stale = isCrash ? undefined : staleReadOf(trial.steps, side, this.serial, anomaly);
+    const stale = staleReadOf(trial.steps, side, this.serial, anomaly);
     return { pair: this.pair, trial, anomaly, stale, stall };
   }
 
@@ -241,12 +215,6 @@ export class Examination {
     const changes = anchor.base === base ? anchor.changes : undefined;
     return new Judge(this.serial, repeats, isDouble, this.ledger.isExcluded, changes, omitsExpiring);
   }
-}
-
-/** The steps that make a write visible, other than the first. */
-export function laterEffects(steps: readonly Step[]): Step[] {
-  const effects = steps.filter(({ writes }) => writes.length > 0).map((step) => commitOf(step, steps));
-  return steps.filter((step) => effects.includes(step) && step.control !== "rollback").slice(1);
 }
 
 /** Whether it is the same mistake of the same request, seen from another point. */

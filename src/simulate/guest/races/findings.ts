@@ -16,13 +16,12 @@ export interface Witness {
   readonly stall: Micros;
 }
 
-const seriousness: readonly RaceFinding["kind"][] = ["data", "exit", "crash", "response", "error"];
+const seriousness: readonly RaceFinding["kind"][] = ["data", "exit", "response", "error"];
 const pathCharsMax = 300;
 const bodyCharsMax = 200;
 
 /** The route with the stale read, and the table. Without such a read, both routes and the tables that differ. */
 export function findingName({ pair: { recorded }, anomaly, stale }: Witness): string {
-  if (anomaly.kind === "crash") return `${recorded.A.route}: crash`;
   if (stale !== undefined) return `${recorded[stale.side].route}: ${stale.table}`;
   const routes = [...new Set([recorded.A.route, recorded.B.route])].sort().join(" with ");
   const tables = anomaly.tables.map((table) => table.replace(/^a later .*/s, "cache"));
@@ -124,7 +123,7 @@ export class Findings {
       stall > 0
         ? [`One request stalls for ${Math.round(stall / millisecond)} ms, until its Redis key has expired.`]
         : [];
-    const hasData = anomaly.kind === "data" || anomaly.kind === "crash";
+    const hasData = anomaly.kind === "data";
     return {
       name,
       kind: anomaly.kind,

@@ -102,23 +102,6 @@ export class Judge {
     return anomaly(hasError ? "error" : "response");
   }
 
-  /** @returns undefined if the data is that of no execution, of one, or of two. */
-  crash(trial: Outcome): Anomaly | undefined {
-    const [run] = this.serial as [SerialRun];
-    const effect = this.effectOf(trial, trial.changes);
-    const expected = [
-      { order: "one execution", statuses: [run.answers.A.status], effect: this.effectOf(run, run.alone) },
-      {
-        order: "two executions",
-        statuses: sides.map((side) => run.answers[side].status),
-        effect: this.effectOf(run, run.changes),
-      },
-    ];
-    const isRefused = effect.length === 0 && !isSuccess(statusMeantBy(trial.answers.B));
-    if (isRefused || expected.some((one) => areSame(one.effect, effect))) return undefined;
-    return { kind: "crash", effect, expected, tables: nearestDifference(effect, expected) };
-  }
-
   /** A request that fails and leaves nothing behind did not run. It may still have counted towards a rate limit. */
   private isRefusal(trial: Outcome): boolean {
     const lasting = (changes: Changes<Row>): Effect =>
@@ -133,8 +116,8 @@ export class Judge {
     return survivors.length === 1 && this.serial.some(explains);
   }
 
-  private effectOf(outcome: Outcome, changes: Changes<Row> = observed(outcome)): Effect {
-    return this.masks.effectOf(changes).filter(({ expires }) => !(expires && this.omitsExpiring));
+  private effectOf(outcome: Outcome): Effect {
+    return this.masks.effectOf(observed(outcome)).filter(({ expires }) => !(expires && this.omitsExpiring));
   }
 
   /** All successes count as equal: 202 may only mean that the other request is still running. */

@@ -31,12 +31,10 @@ export interface RaceFinding {
   /**
    * - `data`: the databases, or the calls to stand-ins, differ.
    * - `exit`: a process of the service exits.
-   * - `crash`: after a crash and a retry, the data is that of neither one execution nor two.
    * - `response`: the data is right, but the statuses differ. This is a note, which fails no test.
    * - `error`: the data is right, but a request fails with a status of 500 or more. This is a note too.
    */
-  readonly kind: "data" | "exit" | "crash" | "response" | "error";
-  /** After a crash, B is the retry of A. */
+  readonly kind: "data" | "exit" | "response" | "error";
   readonly requests: readonly RaceRequest[];
   /** What it takes besides the interleaving, such as a stall. May be empty. */
   readonly condition: string;
@@ -71,7 +69,7 @@ export interface RaceResult {
     /** Those that the search did not reach before it was stopped. */
     readonly remaining: number;
   };
-  /** The runs in which requests were interleaved, or the service was killed. */
+  /** The runs in which requests were interleaved. */
   readonly trials: number;
   /** The columns and tables that vary by themselves, so that their values were not compared. */
   readonly masked: readonly string[];

@@ -1,4 +1,4 @@
-/** Runs two requests from the same state: one after the other, interleaved, or around a crash. */
+/** Runs two requests from the same state: one after the other, or interleaved. */
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { StreamEnd } from "../net/interceptor.ts";
 import { clientName } from "../run/timeline.ts";
@@ -59,8 +59,8 @@ export interface Trial extends Outcome {
 export const otherSide: BySide<Side> = { A: "B", B: "A" };
 /** Lets the steps that were already on their way arrive. */
 const networkTime: Micros = 10 * millisecond;
-/** A lock that a killed process held is waited for, if it expires within this time. */
-const leaseMax: Micros = 600 * second;
+/** How long a request may take to reach its point, besides ten times its usual duration. */
+const reachWithin: Micros = 6 * second;
 
 export class Runner {
   private readonly context: Context;
@@ -120,7 +120,7 @@ export class Runner {
     const durationOf = (side: Side): Micros => Math.max(...serial.map(({ traces }) => traces[side].duration));
     yield* until(
       run,
-      10 * durationOf(first) + leaseMax / 100,
+      10 * durationOf(first) + reachWithin,
       () => hold.release !== undefined || held.endedAt !== undefined,
     );
     this.context.gate.rules = {};
@@ -147,37 +147,6 @@ export class Runner {
     this.attributeToRunning(answers, serial, { A: answers.A.sentAt, B: answers.B.sentAt });
     hold.release?.();
     return { ...(yield* this.conclude(answers)), wasInterrupted, expiries };
-  }
-
-  /** Kills the process of A before one of its steps, starts it again, and sends B as the retry. */
-  *crashed(before: Step, name: StepName, previous: StepName): Task<Trial> {
-    const { run, log, service } = this.context;
-    const { host, to } = before.event;
-    yield* this.reset();
-    let wasInterrupted = false;
-    const kill = (): void => {
-      wasInterrupted = true;
-      service.kill([host]);
-    };
-    const hold = this.holdAt({ side: "A", after: previous, holds: "write", from: host, to });
-    if (before.kind === "sqlite") this.onStep("A", name, kill);
-    log.attribute = () => "A";
-    const first = service.send(this.pair.requests.A);
-    yield* until(run, leaseMax / 10, () => hold.release !== undefined || first.endedAt !== undefined);
-    this.context.gate.rules = {};
-    log.onStep = undefined;
-    if (hold.release !== undefined) kill();
-    yield* service.finish(first);
-    const expiries = this.newExpiries();
-    log.attribute = () => undefined;
-    yield* service.start();
-    yield* sleep(
-      run,
-      Math.max(0, ...expiries.map(({ ttlMs }) => ttlMs * millisecond).filter((ttl) => ttl < leaseMax)),
-    );
-    yield* log.settle(this.quiet);
-    const retry = yield* this.alone("B");
-    return { ...(yield* this.conclude({ A: first, B: retry.answer })), wasInterrupted, expiries };
   }
 
   private *reset(): Task {

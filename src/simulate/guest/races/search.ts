@@ -3,7 +3,7 @@ import type { RacePlan } from "../protocol.ts";
 import { Caches } from "./caches.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type State, tablesOf } from "./data.ts";
-import { Examination, type Ledger, laterEffects, type Verdict } from "./examination.ts";
+import { Examination, type Ledger, type Verdict } from "./examination.ts";
 import { Exclusions } from "./exclusions.ts";
 import { Findings, routesIn } from "./findings.ts";
 import { credentialsOf, type PairPlan, planPairs } from "./pairs.ts";
@@ -16,8 +16,8 @@ import { isSuccess } from "./service.ts";
 import { quietMin } from "./steps.ts";
 import type { Task } from "./task.ts";
 
-/** A pair, or with `isCrash` one request and its retry. With `isRest`, the less likely points of a pair that is counted. */
-type Job = PairPlan & { readonly isCrash?: boolean; readonly isRest?: boolean };
+/** A pair. With `isRest`, the less likely points of a pair that is counted. */
+type Job = PairPlan & { readonly isRest?: boolean };
 
 /** A limit that is further away than this is not reached. */
 const repeatsMax = 10;
@@ -110,11 +110,8 @@ export class Search {
     for (const job of this.open) if (!this.isOver) yield* this.attempt(job, false, reasons);
     if (data.stores.every(({ isInMemory }) => !isInMemory)) {
       yield* this.retryWithNewRecordings(reasons);
-      for (const pair of plain)
-        if (this.plan.crashes && this.mayCrash(pair)) this.enqueue({ ...pair, isCrash: true });
       yield* this.retryWithRestarts(reasons);
-    } else if (this.plan.crashes)
-      this.warnings.push("No crash was tried, because a database is in the service's memory.");
+    }
     for (const job of this.isOver ? [] : this.open)
       this.giveUp(job, reasons.get(job) ?? "the script cannot be run again");
     if (!this.isOver && this.plan.only === undefined) this.warnings.push(...this.exclusions.warnings());
@@ -132,11 +129,6 @@ export class Search {
       [job.a, job.b].some((index) => routesIn(only).includes(`${this.script[index]?.route}`));
     if (isWanted) this.open.add(job);
     else this.skipped += 1;
-  }
-
-  private mayCrash({ a, b }: PairPlan): boolean {
-    const { status, steps } = this.script[a] as Recorded;
-    return a === b && isSuccess(status) && laterEffects(steps).length > 0;
   }
 
   /** A new recording renews what has expired, and what the service keeps in memory, such as sessions. */
@@ -204,13 +196,11 @@ export class Search {
 
   private giveUp(job: Job, reason: string): void {
     const name = (index: number): string => `${this.script[index]?.route} (request ${index + 1})`;
-    const variant = job.isCrash
-      ? "with a crash"
-      : job.isAtLimit
-        ? "twice, at its limit"
-        : job.as === undefined
-          ? "twice"
-          : `twice, once as the user of request ${job.as + 1}`;
+    const variant = job.isAtLimit
+      ? "twice, at its limit"
+      : job.as === undefined
+        ? "twice"
+        : `twice, once as the user of request ${job.as + 1}`;
     this.notJudged.push(`${name(job.a)} ${job.a === job.b ? variant : `with ${name(job.b)}`}: ${reason}`);
     this.open.delete(job);
   }
@@ -231,9 +221,7 @@ export class Search {
       };
     }
     const examination = new Examination(this.context, pair, job.from === job.a ? "A" : "B", this.ledger);
-    const verdict = yield* job.isCrash
-      ? examination.crash()
-      : examination.interleave(job.isRest ? "others" : "likeliest");
+    const verdict = yield* examination.interleave(job.isRest ? "others" : "likeliest");
     if (verdict.type === "unrepeatable" || job.isRest) return verdict;
     if (examination.hasMorePoints) this.open.add({ ...job, isRest: true });
     // B may need what the script did before it. From that state, A is a repetition.
@@ -248,17 +236,17 @@ export class Search {
     return verdict;
   }
 
-  private pairOf({ a, b, from, as, isCrash }: Job, restarts: boolean): Pair {
+  private pairOf({ a, b, from, as }: Job, restarts: boolean): Pair {
     const at = (index: number): Recorded => this.recording[index] as Recorded;
     const { request } = at(b);
     const headers =
       as === undefined
         ? request.headers
         : [...request.headers.filter(([name]) => !credentialHeader.test(name)), ...credentialsOf(at(as))];
-    const isSameHost = request.host === at(a).request.host && !isCrash;
+    const isSameHost = request.host === at(a).request.host;
     const host = isSameHost ? this.context.service.otherInstanceOf(request.host) : request.host;
     // A service that initializes itself in its first request may have a race only then.
-    const start = restarts && !isCrash ? ", right after a start" : "";
+    const start = restarts ? ", right after a start" : "";
     const user = as === undefined ? "" : `, as the user of request ${as + 1}`;
     return {
       recorded: { A: at(a), B: at(b) },

@@ -60,8 +60,8 @@ export class Service {
     this.down.add(host);
   }
 
-  kill(hosts: readonly string[] = this.hosts.map(({ name }) => name)): void {
-    for (const host of hosts) {
+  kill(): void {
+    for (const { name: host } of this.hosts) {
       this.run.cluster.crash(host as NodeId, "kill");
       this.down.add(host);
     }

@@ -23,6 +23,7 @@ async function move(from, to) {
   }
 }
 
+let limitedCalls = 0;
 const routes = {
   // The table is created when it is first needed.
   async device() {
@@ -34,6 +35,10 @@ const routes = {
   // The script cannot run twice, because the table remains.
   async install() {
     await rows("create table plugins (name text)");
+  },
+  // Only a restart resets the limit.
+  async limited() {
+    return ++limitedCalls > 2 ? 429 : routes.transfer();
   },
   async transfer() {
     await rows("update accounts set balance = balance - 1 where id = 1");

@@ -61,14 +61,6 @@ const routes = {
     await redis().incrby("flushed", pending.count);
     pending = undefined;
   },
-  async order(id) {
-    if ((await redis().sadd("orders", id)) === 1) await redis().rpush("shipments", id);
-  },
-  async "order-atomically"(id) {
-    const script =
-      "if redis.call('sadd', KEYS[1], ARGV[1]) == 1 then redis.call('rpush', KEYS[2], ARGV[1]) end";
-    await redis().eval(script, 2, "orders", "shipments", id);
-  },
   // It goes on for 8 s after its response.
   linger() {
     for (let ms = 500; ms <= 8_000; ms += 500) setTimeout(() => redis().incr("lingered"), ms);
