@@ -1,5 +1,5 @@
 import * as net from "node:net";
-import { freePort } from "../support/free-ports.ts";
+import { freeBasePort } from "../support/free-ports.ts";
 import { retry } from "../support/processes.ts";
 import type { Processes } from "./processes.ts";
 import {
@@ -87,12 +87,16 @@ export interface DlogLocal {
   stop(): Promise<void>;
 }
 
+/** A value for its `--port`. The bookies, the write proxies and their metrics use ports above it. */
+export const freeDlogLocalPort = (): Promise<number> =>
+  freeBasePort([0, ...[1_000, 2_000, 3_000].flatMap((first) => [first, first + 1, first + 2])]);
+
 export async function startDlogLocal(processes: Processes): Promise<DlogLocal> {
   const local = processes.background([
     "dlog",
     "local",
     "--port",
-    `${await freePort()}`,
+    `${await freeDlogLocalPort()}`,
     "--dir",
     processes.directory,
   ]);

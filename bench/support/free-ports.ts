@@ -25,6 +25,17 @@ export async function freePortRange(length: number): Promise<number> {
   );
 }
 
+/** For a program that derives its other ports from one: returns a port that is free at each of `offsets`. */
+export async function freeBasePort(offsets: readonly number[]): Promise<number> {
+  const bases = portsPerWorker - Math.max(...offsets);
+  for (let tried = 0; tried < bases; tried++) {
+    const base = firstPort + (cursor++ % bases);
+    const free = await Promise.all(offsets.map((offset) => isFree(base + offset)));
+    if (free.every(Boolean)) return base;
+  }
+  throw new Error(`no port from ${firstPort} is free at the offsets ${offsets.join(", ")}`);
+}
+
 export function freePort(): Promise<number> {
   return freePortRange(1);
 }

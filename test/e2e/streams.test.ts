@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { promisify } from "node:util";
 import { expect } from "chai";
 import { type Dlsn, StreamClient } from "quorumlog";
-import { freePort } from "../support/free-ports.ts";
+import { freeDlogLocalPort } from "#bench/servers/stream-cluster";
 import { projectRoot } from "../support/sources.ts";
 import { programsOf } from "./support/documents.ts";
 import { run } from "./support/run.ts";
@@ -19,9 +19,7 @@ describe("e2e: dlog local, and streams as a library", function () {
   let namespace = "";
 
   before(async () => {
-    let port = await freePort();
-    // It also uses ports up to 3,003 above this one.
-    while (port > 62_000) port = await freePort();
+    const port = await freeDlogLocalPort();
     local = spawn(process.execPath, [dlog, "local", "--port", `${port}`]);
     local.stdout?.on("data", (bytes: Buffer) => {
       output += bytes.toString();
@@ -175,8 +173,7 @@ describe("e2e: dlog local, and streams as a library", function () {
   });
 
   it("stops during startup, and removes its data", async () => {
-    let port = await freePort();
-    while (port > 62_000) port = await freePort();
+    const port = await freeDlogLocalPort();
     const piped = spawn(process.execPath, [dlog, "local", "--port", `${port}`]);
     const ended = new Promise((resolve) => piped.once("exit", resolve));
     let shown = "";
