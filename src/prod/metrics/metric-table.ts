@@ -124,7 +124,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_broker_delayed_messages", "gauge", [], "Delayed messages that are not yet released."],
     ["quorumlog_broker_format", "gauge", [], "The [format](UPGRADING.md#points-of-no-return) of the group's entries: 4 once an upgrade is finalized."],
     ["quorumlog_broker_retention_held", "gauge", [], "1 while the leader keeps expired entries, because it cannot [carry their waiting messages forward](BROKERS.md#retention)."],
-    ["quorumlog_broker_refused_commits_total", "counter", [], "Commits that were refused, because the [transaction](BROKERS.md#transactions) had been rolled back or discarded."],
+    ["quorumlog_broker_refused_commits_total", "counter", [], "Commits that were refused, because the [transaction](reference/brokers.md#transactions) had been rolled back or discarded."],
     ["quorumlog_broker_forwarded_total", "counter", [], "Requests that this broker has [forwarded](BROKERS.md#restarts-and-failover) to its leader."],
     ["quorumlog_broker_index_bytes", "gauge", [], "Size of the message index on disk."],
     ["quorumlog_broker_index_gaps", "gauge", [], "Ranges of the log that the index has yet to be rebuilt for."],
