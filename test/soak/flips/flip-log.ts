@@ -89,7 +89,9 @@ const fillers: readonly Batch[] = [...new Array(53).fill(1_000), 100].map((lengt
  * @param recycled whether the segment file previously held other records instead of zeros.
  */
 export function makeFlipLog(rolled: boolean, recycled = false): FlipLog {
-  const disk = new MemoryDisk();
+  // The batches are sized for whole segments, and a first segment is whole only if all of it is reserve.
+  const created = new TestLog(new MemoryDisk(), { ...flipOptions, reserveBytes: segmentBytes }, identity);
+  const disk = created.disk.crashed(() => 0);
   const log = new TestLog(disk, flipOptions, identity);
   const entries: Entry[] = [];
   const append = (batch: Batch): void => {
