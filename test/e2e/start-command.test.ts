@@ -294,7 +294,7 @@ describe("e2e: quorumlog start", function () {
       expect(result.code, args.join(" ")).to.equal(code);
       expect(result.stderr).to.match(reported);
     };
-    fs.writeFileSync(path.join(directory, "bad.conf"), "dLegerSelfId=n0\ndLegerPeer=x\nhttpPort=0\n");
+    fs.writeFileSync(path.join(directory, "bad.conf"), "dLegerSelfId=n0\ndLegerPeer=x\nhttpPort=65536\n");
     await Promise.all([
       refused(64, ["--base-port", "99999"], /whole number from 1 to/),
       refused(64, ["--basport", "1"], /did you mean --base-port\?/i),
@@ -319,7 +319,7 @@ describe("e2e: quorumlog start", function () {
       refused(
         78,
         ["--config", "bad.conf"],
-        /httpPort is "0" \(bad\.conf:3\); allowed: a whole number from 1 to 65535/,
+        /httpPort is "65536" \(bad\.conf:3\); allowed: a whole number from 0 to 65535/,
       ),
       refused(78, ["--config", "none.conf"], /there is no such file/),
       refused(78, ["--self-id", "n9"], /one of the ids in dLegerPeers/),
