@@ -89,7 +89,8 @@ export function consumeWithCachedRoute(
   function* pull(): Task<void> {
     const address = route[id] ?? route[id + 1] ?? Object.values(route)[0];
     const knowsAll = new Set(Object.values(route)).size === client.brokers.length;
-    const fields = { consumerGroup: "cached", topic, queueId: 0, queueOffset, maxMsgNums: 1_024 };
+    // This group needs no creation, so it also works without `autoCreateSubscriptionGroup`.
+    const fields = { consumerGroup: "TOOLS_CONSUMER", topic, queueId: 0, queueOffset, maxMsgNums: 1_024 };
     const request = {
       code: requests.pullMessage,
       fields: { ...fields, sysFlag: 6, subscription: "*", subVersion: 0, suspendTimeoutMillis: 500 },
