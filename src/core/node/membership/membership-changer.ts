@@ -301,7 +301,7 @@ export class MembershipChanger {
     return undefined;
   }
 
-  /** @returns the members to propose, unless the log has them or it is too early to tell. @throws LogError */
+  /** @returns the members to propose, unless the log has them or they are not known yet. @throws LogError */
   private plan(change: MembersChange): readonly Member[] | "committed" | "wait" {
     const membersView = this.membersView();
     try {
