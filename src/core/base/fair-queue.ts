@@ -3,6 +3,8 @@ import { kibibyte } from "./units.ts";
 
 /** What a source may send per turn. A larger item saves up over several turns, so small ones pass it. */
 const quantumBytes = 8 * kibibyte;
+/** The share of all bytes that idle sources may send ahead of their turn. */
+const expressShare = 1 / 8;
 
 interface Slot<Item> {
   readonly item: Item;
@@ -19,7 +21,10 @@ interface Lane<Source, Item> {
   next: Lane<Source, Item> | undefined;
 }
 
-/** Keeps the items of each source in order, and lets the sources take turns by bytes (deficit round robin). */
+/**
+ * Keeps the items of each source in order, and lets the sources take turns by bytes (deficit round robin). A small item
+ * of an idle source goes first, because a round of many sources is long.
+ */
 export class FairQueue<Source, Item extends { readonly bytes: number }> {
   /** The number of items, and the sum of their bytes. */
   size = 0;
@@ -29,13 +34,16 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
   /** The order of turns. It has every lane of `lanes`, and emptied ones until their turn comes. */
   private first: Lane<Source, Item> | undefined;
   private last: Lane<Source, Item> | undefined;
+  /** What may still go ahead of its turn, from 0 to a quantum. Only departures add to it, so no lane starves. */
+  private expressCredit = quantumBytes;
 
   push(source: Source, item: Item): void {
     let lane = this.lanes.get(source);
     if (lane === undefined) {
       lane = { source, first: undefined, last: undefined, bytes: 0, credit: quantumBytes, next: undefined };
+      if (this.lanes.size > 0 && item.bytes <= this.expressCredit) this.scheduleFirst(lane, item.bytes);
+      else this.schedule(lane);
       this.lanes.set(source, lane);
-      this.schedule(lane);
     }
     const slot = { item, next: undefined };
     if (lane.last === undefined) lane.first = slot;
@@ -89,8 +97,17 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
     lane.credit = this.lanes.size === 1 ? 0 : lane.credit - item.bytes;
     this.bytes -= item.bytes;
     this.size -= 1;
+    this.expressCredit = Math.min(quantumBytes, this.expressCredit + expressShare * item.bytes);
     if (next === undefined) this.lanes.delete(lane.source);
     return item;
+  }
+
+  /** Gives the lane the next turn, for this many bytes. The order must have another lane. */
+  private scheduleFirst(lane: Lane<Source, Item>, bytes: number): void {
+    this.expressCredit -= bytes;
+    lane.credit = bytes;
+    lane.next = this.first;
+    this.first = lane;
   }
 
   private schedule(lane: Lane<Source, Item>): void {

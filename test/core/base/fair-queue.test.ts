@@ -7,7 +7,7 @@ describe("a fair queue", () => {
     const step = fc.record({
       kind: fc.constantFrom("push", "push", "push", "shift", "shift", "remove"),
       source: fc.nat(3),
-      bytes: fc.integer({ min: 1, max: 50_000 }),
+      bytes: fc.oneof(fc.integer({ min: 1, max: 500 }), fc.integer({ min: 1, max: 50_000 })),
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200, size: "max" }), (steps) => {
@@ -36,5 +36,28 @@ describe("a fair queue", () => {
     for (let n = 0; n < 4_000; n++) queue.push("small", { source: "small", bytes: 1_000 });
     while (queue.bytes > 4_000_000) queue.shift();
     expect(queue.bytesOf("large")).to.be.closeTo(queue.bytesOf("small"), 100_000);
+  });
+
+  it("serves a small item of an idle source before a round of busy ones", () => {
+    const queue = new FairQueue();
+    for (let n = 0; n < 240; n++) queue.push(n % 24, { bytes: 16_384 });
+    for (let n = 0; n < 200; n++) {
+      queue.shift();
+      const item = { bytes: 200 };
+      queue.push("light", item);
+      expect(queue.shift()).to.equal(item);
+    }
+  });
+
+  it("serves a busy source although idle ones never stop arriving", () => {
+    const queue = new FairQueue();
+    for (let n = 0; n < 10_000; n++) queue.push("busy", { bytes: 1_000 });
+    for (let source = 0; source < 8; source++) queue.push(source, { source, bytes: 1_000 });
+    for (let n = 0; n < 10_000; n++) {
+      const { source } = queue.shift();
+      if (source !== undefined) queue.push(source, { source, bytes: 1_000 });
+    }
+    // In each round, it sends a quantum of eight items, and the others one item each.
+    expect(10_000 - queue.bytesOf("busy") / 1_000).to.be.within(4_000, 5_500);
   });
 });
