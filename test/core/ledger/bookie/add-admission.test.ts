@@ -47,6 +47,30 @@ describe("a bookie under overload", () => {
     expect(rig.list(1n).length).to.equal(stored);
   });
 
+  it("acknowledges adds promptly during a checkpoint on the journal's slow disk", () => {
+    const rig = new BookieRig(1, 64 * mebibyte);
+    pour(rig, new WireClient(rig), 400);
+    rig.world.settings["disk.bytesPerSecond"] = mebibyte / 2;
+    rig.store.checkpoint();
+    const latencies = [];
+    for (let entryId = 0; rig.store.entryLogs.length === 0; entryId++) {
+      const sentAt = rig.clock.monotonic();
+      expect(rig.add(2n, entryId)).to.equal("EOK");
+      latencies.push(rig.clock.monotonic() - sentAt);
+    }
+    expect(latencies.length).to.be.above(20);
+    expect(Math.max(...latencies)).to.be.below(200 * millisecond);
+  });
+
+  it("finishes its checkpoints in time although adds saturate the same disk", () => {
+    const rig = new BookieRig(1, 4 * mebibyte);
+    const client = new WireClient(rig, { ...defaultBookieLimits, connectionRequestsMax: 100 });
+    rig.world.settings["disk.bytesPerSecond"] = mebibyte;
+    pour(rig, client, 2_000);
+    expect(rig.store.entryLogs.length).to.be.above(2);
+    expect(statuses(client)).to.deep.equal(Array(2_000).fill("EOK"));
+  });
+
   it("pauses a connection at its limit on requests, and refuses none of its adds", () => {
     const rig = new BookieRig(1, 64 * mebibyte);
     const client = new WireClient(rig, { ...defaultBookieLimits, connectionRequestsMax: 20 });

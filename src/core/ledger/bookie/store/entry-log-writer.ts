@@ -3,7 +3,6 @@ import { crc32c } from "../../../base/crc32c.ts";
 import { bodyChecksumOf, bodyOf } from "../../../base/entry.ts";
 import { pageBytes } from "../../../base/page-size.ts";
 import { type Task, wait } from "../../../base/task.ts";
-import { mebibyte } from "../../../base/units.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
 import { sealed } from "../small-file.ts";
 import {
@@ -17,8 +16,7 @@ import {
 } from "./entry-log.ts";
 import { putId } from "./ledger-state.ts";
 import type { Memtable } from "./memtable.ts";
-
-const writeBytes = mebibyte;
+import { chunkBytesMax, type WritePace } from "./write-pace.ts";
 
 /** The index of one ledger, built as its entries are added. */
 interface Ledger {
@@ -36,14 +34,17 @@ interface Ledger {
  */
 export class EntryLogWriter {
   private readonly file: DiskFile;
+  /** Undefined if no journal is being written, as in a salvage. */
+  private readonly pace: WritePace | undefined;
   /** The next chunk. The buffer is reused, because only one write is in flight. */
   private chunk: Uint8Array = new Uint8Array(0);
   private chunkBytes = 0;
   private written = 0;
   private readonly ledgers: Ledger[] = [];
 
-  constructor(file: DiskFile) {
+  constructor(file: DiskFile, pace?: WritePace) {
     this.file = file;
+    this.pace = pace;
   }
 
   private get position(): number {
@@ -51,7 +52,7 @@ export class EntryLogWriter {
   }
 
   get isFull(): boolean {
-    return this.chunkBytes >= pageBytes(writeBytes);
+    return this.chunkBytes >= pageBytes(this.pace?.chunkBytes ?? chunkBytesMax);
   }
 
   /** @returns the offset of that many new bytes in `chunk`. */
@@ -76,7 +77,9 @@ export class EntryLogWriter {
     if (chunkBytes === 0) return;
     this.written += chunkBytes;
     this.chunkBytes = 0;
+    const synced = this.pace?.measure(chunkBytes);
     yield* wait<void>((done) => this.file.writeSynced(written, [chunk.subarray(0, chunkBytes)], done));
+    synced?.();
   }
 
   /** Entries must arrive sorted by ledger, then by entry id. */
@@ -147,10 +150,11 @@ export function* writeFile(
   disk: Disk,
   path: string,
   fill: (writer: EntryLogWriter) => Task<void>,
+  pace?: WritePace,
 ): Task<EntryLogFile> {
   const file = yield* wait<DiskFile>((done) => disk.open(path, "new", done));
   try {
-    const writer = new EntryLogWriter(file);
+    const writer = new EntryLogWriter(file, pace);
     yield* fill(writer);
     const written = yield* writer.finish();
     yield* wait<void>((done) => disk.syncDirectory(path.slice(0, path.lastIndexOf("/")), done));

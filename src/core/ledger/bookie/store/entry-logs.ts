@@ -10,6 +10,7 @@ import { addMemtable, type EntryLogWriter, writeFile } from "./entry-log-writer.
 import type { Findings } from "./findings.ts";
 import type { Memtable } from "./memtable.ts";
 import { EntryCache } from "./read-cache.ts";
+import type { WritePace } from "./write-pace.ts";
 
 export interface EntryLogsOptions {
   readonly space: BookieDiskSpace;
@@ -17,6 +18,8 @@ export interface EntryLogsOptions {
   /** The ledgers that have not been deleted. */
   readonly ledgers: { has(ledgerId: bigint): boolean };
   readonly findings: Findings;
+  /** Called for each log that is written. */
+  createPace(): WritePace;
 }
 
 type Fill = (writer: EntryLogWriter) => Task<void>;
@@ -230,7 +233,7 @@ export class EntryLogs {
   private *writeIn(directory: string, number: number, fill: Fill): Task<EntryLog> {
     const path = `${directory}/${entryLogName(number)}`;
     try {
-      const { file, ...written } = yield* writeFile(this.disk, path, fill);
+      const { file, ...written } = yield* writeFile(this.disk, path, fill, this.options.createPace());
       this.options.space.wrote(directory, written.bytes);
       return new EntryLog(number, { ...written, file: this.files.adopt(path, file) }, this.homeIn(directory));
     } catch (error) {

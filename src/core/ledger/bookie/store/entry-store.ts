@@ -19,6 +19,7 @@ import { Journal, type JournalPorts, type JournalRecord } from "./journal.ts";
 import { type LedgerState, noteKey, noteLac } from "./ledger-state.ts";
 import { Memtable } from "./memtable.ts";
 import { Reclaimer } from "./reclaimer.ts";
+import { WritePace } from "./write-pace.ts";
 
 export interface EntryStoreOptions {
   readonly journalDirectory: string;
@@ -137,7 +138,8 @@ export class EntryStore {
       measure: ports.measure,
     });
     const findings = new Findings((data) => events.corruptionFound?.(data));
-    const logsOptions = { space, readCacheBytesMax, ledgers, findings };
+    const createPace = (): WritePace => new WritePace(ports.clock, () => store.journal.position);
+    const logsOptions = { space, readCacheBytesMax, ledgers, findings, createPace };
     const logs = yield* EntryLogs.open(disk, logsOptions, checkpoint?.entryLogs ?? []);
     const checkpointFile = new CheckpointFile(disk, ledgerDirectory, checkpoint?.bytes);
     const store = new EntryStore(ports, options, events, {
