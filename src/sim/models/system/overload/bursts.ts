@@ -14,6 +14,8 @@ const steadySpan: Micros = 6 * second;
 const batchSpan: Micros = 12 * second;
 const batchTimeout: Micros = 40 * second;
 const recoveryTimeMax: Micros = 5 * second;
+/** A follower needs no longer to catch up than it took to fall behind. */
+const catchUpTimeMax: Micros = burstSpan;
 const latencyShare = 0.9;
 const capacityShareMin = 0.5;
 const throughputShareMin = 0.7;
@@ -54,14 +56,32 @@ function* checkThroughput(run: LoadRun, rate: number, { capacity }: Baseline): T
   yield* run.check("throughput-holds", holds, measured, `at least ${percent(throughputShareMin)}`);
 }
 
+/**
+ * Offers a calm load for the recovery time. A majority can outrun a follower during a burst, and sending it the backlog
+ * is part of the overload, so the calm continues while a follower is more than a second behind.
+ * @returns how long it has lasted.
+ */
+function* recover(run: LoadRun, rate: number): Task<Micros> {
+  const { commitIndexes } = run;
+  yield* run.offer(rate, recoveryTimeMax - second);
+  for (let span = recoveryTimeMax; ; span += second) {
+    const index = commitIndexes.highest;
+    yield* run.offer(rate, second);
+    if (commitIndexes.haveAllReached(index)) return span;
+    const measured = `${seconds(span)} after the overload, a follower is still behind`;
+    const expected = `it catches up within ${seconds(catchUpTimeMax)}`;
+    yield* run.check("latency-recovers", span < catchUpTimeMax, measured, expected);
+  }
+}
+
 /** `latency-recovers`: soon after the load has fallen, writes are as fast as before. */
 function* checkRecovery(run: LoadRun, { capacity, latency }: Baseline): Task<void> {
   const latencyMax = Math.max(3 * latency, latency + 300 * millisecond);
-  yield* run.offer(calmFactor * capacity, recoveryTimeMax);
+  const span = yield* recover(run, calmFactor * capacity);
   const writes = yield* run.offer(calmFactor * capacity, 2 * second);
   yield* run.sleep(latencyMax);
   const after = latencyQuantile(writes, latencyShare);
-  const measured = `${seconds(recoveryTimeMax)} after the overload, writes take ${seconds(after)}`;
+  const measured = `${seconds(span)} after the overload, writes take ${seconds(after)}`;
   yield* run.check("latency-recovers", after <= latencyMax, measured, `at most ${seconds(latencyMax)}`);
 }
 

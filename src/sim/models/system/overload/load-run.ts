@@ -5,6 +5,7 @@ import { asFault } from "../../../../core/io/faults.ts";
 import { type Dice, worldDice } from "../../../engine/dice.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
 import { Copies } from "./checkers/copies.ts";
+import { CommitIndexes } from "./commit-indexes.ts";
 import { type Bottleneck, Hardware } from "./hardware.ts";
 import { isAcknowledged, LoadClient, latencyQuantile, type Write } from "./load-client.ts";
 import type { LoadedService } from "./loaded-service.ts";
@@ -25,6 +26,7 @@ export class LoadRun {
   readonly service: LoadedService;
   readonly dice: Dice;
   readonly hardware: Hardware;
+  readonly commitIndexes: CommitIndexes;
   /** The size of a heavy client's writes. */
   readonly bodyBytes: number;
   /** The light client, and then the heavy ones. */
@@ -40,6 +42,7 @@ export class LoadRun {
     this.name = name;
     this.dice = worldDice(world, "overload");
     this.hardware = new Hardware(world.world.settings, this.dice, bottleneck, service.copiesSent);
+    this.commitIndexes = new CommitIndexes(world);
     this.bodyBytes = this.dice.pick(bottleneck === "CPU" ? [24, 32] : [4, 8, 16]) * kibibyte;
   }
 

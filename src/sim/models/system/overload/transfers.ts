@@ -1,7 +1,5 @@
 // Large transfers over slow links. `transfer-uses-link`: each takes at most twice as long as the link needs.
 
-import { required } from "../../../../core/base/assert.ts";
-import type { NodeId } from "../../../../core/base/brand.ts";
 import { type Task, wait } from "../../../../core/base/task.ts";
 import { type Micros, mebibyte, second } from "../../../../core/base/units.ts";
 import { isAcknowledged, totalBytes } from "./load-client.ts";
@@ -49,30 +47,20 @@ export function* largeWrites(run: LoadRun): Task<void> {
 
 /** A follower returns, and needs all that was written while it was down: as entries, or as a snapshot. */
 export function* catchUp(run: LoadRun): Task<void> {
-  const { world } = run;
-  const commitIndexes = new Map<NodeId, number>();
-  let leader: NodeId | undefined;
-  world.world.trace.add({
-    kinds: ["commit"],
-    onEvent: (event) => {
-      if (event.kind !== "commit") return;
-      commitIndexes.set(event.node, event.index);
-      if (event.leader) leader = event.node;
-    },
-  });
+  const { world, commitIndexes } = run;
   yield* run.settle([run.write()], run.service.timeout);
   const members = Object.values(world.machines).flat();
-  const { node } = run.dice.pick(members.filter(({ node }) => node !== leader));
+  const { node } = run.dice.pick(members.filter(({ node }) => node !== commitIndexes.leader));
   const start = yield* wait<() => void>((done) => world.shutDown(node, (start) => done(undefined, start)));
   // Its clients move to other servers.
   yield* run.sleep(second);
   yield* fill(run);
-  const target = required(leader && commitIndexes.get(leader), "the leader has committed the writes");
+  const target = commitIndexes.highest;
   function* transfer(): Task<void> {
     const from = run.now;
     const limit = timeLimit(run, storedBytes);
     start();
-    const isComplete = yield* run.until(limit, () => (commitIndexes.get(node) ?? -1) >= target);
+    const isComplete = yield* run.until(limit, () => commitIndexes.of(node) >= target);
     yield* checkTime(
       run,
       `the catch-up of ${node}`,
