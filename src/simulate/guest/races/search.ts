@@ -35,7 +35,9 @@ export class Search {
   /** The first recording, which is complete, and the latest, which may have been stopped early. */
   private script: readonly Recorded[] = [];
   private recording: readonly Recorded[] = [];
+  /** Both are derived from `recording`. */
   private caches = new Caches([]);
+  private renewed: readonly string[] = [];
   private origin: State = new Map();
   /** Every job that has been planned is in `open`, or counted as tried, skipped or not judged. */
   private readonly open = new Set<Job>();
@@ -88,14 +90,14 @@ export class Search {
     const recording = yield* new Recorder(this.context).record();
     if (!Array.isArray(recording)) return recording;
     isSearching();
-    this.script = this.recording = recording;
+    this.script = recording;
+    this.use(recording);
     const unknown = routesIn(this.plan.only ?? "").find(
       (name) => !recording.some(({ route }) => route === name),
     );
     if (this.plan.only !== undefined && unknown !== undefined)
       this.error = `The script sends no request with the route ${JSON.stringify(unknown)}. Copy the finding's name from a report.`;
     yield* data.generateIdsFor("replaying");
-    this.caches = new Caches(recording);
     const written = new Set(recording.flatMap(({ steps }) => steps.flatMap(({ writes }) => writes)));
     const background = [...tablesOf(changedRows(beforeIdle, this.origin))].filter(
       (table) => !written.has(table),
@@ -180,6 +182,7 @@ export class Search {
   private use(recording: readonly Recorded[]): void {
     this.recording = recording;
     this.caches = new Caches(recording);
+    this.renewed = [...renewedTables(recording)];
   }
 
   /** @returns false if the job stays open. */
@@ -257,9 +260,7 @@ export class Search {
       },
       isDouble: a === b && as === undefined,
       base: at(from).base,
-      renewed: [...renewedTables(this.recording)].filter((table) =>
-        [a, b].every((i) => at(i).renewed.has(table)),
-      ),
+      renewed: this.renewed.filter((table) => [a, b].every((i) => at(i).renewed.has(table))),
       probes: this.caches.probesFor(at(a), at(b)),
       restarts,
     };
