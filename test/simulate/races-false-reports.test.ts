@@ -29,6 +29,18 @@ create table visits as select now() as expires;`;
     expect(namesOf(summary), summary.report).to.deep.equal(["data POST /device: devices"]);
   });
 
+  it("names a request that alters a table with changed rows, and accepts one that alters it earlier", async () => {
+    const late = await search({ ...service, ...posting("/transfer", "/migrate/accounts") });
+    expect(late.error).to.include("POST /migrate/accounts (request 2) changes the columns of accounts");
+    const early = await search({ ...service, ...posting("/migrate/accounts", "/long") });
+    expect(namesOf(early), early.report).to.deep.equal(["data POST /long: accounts"]);
+  });
+
+  it("keeps a returned id out of a finding's name, even if it looks like a word", async () => {
+    const summary = await search({ ...service, ...posting("/posts", "/posts/TrxoICMHJS") });
+    expect(namesOf(summary), summary.report).to.deep.equal(["data POST /posts/:id: accounts"]);
+  });
+
   it("restarts the service for a pair even if the script cannot run a second time", async () => {
     const { pairs, report } = await search({ ...service, ...posting("/install", "/limited") });
     expect(pairs, report).to.deep.include({ tried: 1, notJudged: [] });

@@ -102,6 +102,12 @@ describe("findRaces on SQLite, Redis and memory", () => {
     expect(namesOf(summary)).to.deep.equal(["data POST /signup/ann: users"]);
   });
 
+  it("compares a column that a request has added to a SQLite table", async () => {
+    const summary = await run(["/open", "/migrate", "/use"]);
+    expect(namesOf(summary), summary.report).to.deep.equal(["data POST /use: tickets"]);
+    expect((await run(["/open", "/ticket", "/migrate"])).error).to.include("changes the columns of tickets");
+  });
+
   it("reports routes that share the faulty statements once, and accepts them by any name", async () => {
     const { findings, report } = await run(["/like", "/upvote"]);
     expect(

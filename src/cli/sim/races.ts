@@ -126,7 +126,9 @@ function serviceUrl(
   const [, scheme, first] = /^(\w+):\/\/app:(\d+)/.exec(url) ?? [];
   const ports = [Number(first), ...otherPorts];
   if (port !== undefined && !ports.includes(port))
-    throw new UsageError(`The service does not listen on --port ${port}, but on ${ports.join(" and ")}.`);
+    throw new UsageError(
+      `The service accepts connections on port ${ports.join(" and ")}, but not on --port ${port}. If it listens there on localhost only, make it listen on 0.0.0.0.`,
+    );
   const recorded = selection && Number(new URL(selection.recording.origin).port);
   return `${scheme}://app:${port ?? ports.find((one) => one === recorded) ?? first}`;
 }

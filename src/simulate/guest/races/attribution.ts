@@ -19,11 +19,21 @@ export function likelySide(
   const onConnection = earlier.filter((one) => connectionOf(one) === connectionOf(step));
   const control = onConnection.findLast((one) => one.control !== undefined);
   if (step.kind === "postgres" && control?.control === "begin" && control.by !== undefined) return control.by;
+  // Requests that share their code send statements of the same shapes, but often with different values.
+  const senders = candidates.filter(({ traces }) =>
+    traces.some(({ steps }) => steps.some((one) => isSameStatement(one, step))),
+  );
+  if (senders.length === 1) return senders[0]?.side;
   const scored = candidates.map((candidate) => ({
     candidate,
     surprise: surpriseOf(step, earlier, candidate),
   }));
   return scored.sort((a, b) => a.surprise - b.surprise)[0]?.candidate.side;
+}
+
+function isSameStatement({ event: one }: Step, { event: other }: Step): boolean {
+  if (one.kind !== "statement" || other.kind !== "statement") return false;
+  return one.text === other.text && one.parameters.every((value, i) => value === other.parameters[i]);
 }
 
 /** Small if a serial run had this step after the candidate's last one, and after a similar time. */

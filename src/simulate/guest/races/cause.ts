@@ -35,10 +35,13 @@ export function staleReadOf(
     const counterpart = later?.steps.filter((one) => one.shape === shape)[nth];
     const change = counterpart === undefined ? 0.5 : Number(resultOf(counterpart) !== resultOf(step));
     const ownWrites = own.slice(own.indexOf(step)).filter(({ writes }) => writes.length > 0);
+    const decisiveWrite =
+      ownWrites.findLast(({ writes }) => writes.some((table) => tables.includes(table))) ??
+      (steps[lastWrite] as Step);
     return step.reads.flatMap((table) => {
       const write = steps.findLast((one) => one.by === otherSide[side] && one.writes.includes(table));
       if (write === undefined || steps.indexOf(commitOf(write, steps)) < i) return [];
-      const actsLater = steps.indexOf(commitOf(steps[lastWrite] as Step, steps)) > steps.indexOf(write);
+      const actsLater = steps.indexOf(commitOf(decisiveWrite, steps)) > steps.indexOf(write);
       // A query names its main table before those that it joins.
       const tieBreak = Number(side === held) + Number(table === step.reads[0]) / 2;
       const score = 8 * Number(actsLater) + 6 * change + 6 * Number(tables.includes(table)) + tieBreak;

@@ -85,10 +85,19 @@ export class Data {
     return [...this.sqliteStores.values()].some((store) => !this.stores.includes(store));
   }
 
-  /** Adds the SQLite files and the tables that have appeared since the last call. */
-  *watch(): Task {
+  /**
+   * Adds the SQLite files and the tables that have appeared since the last call.
+   * @returns the tables whose columns have changed. Their rows in earlier states cannot be restored.
+   */
+  *watch(): Task<string[]> {
     this.stores.push(...[...this.sqliteStores.values()].filter((store) => !this.stores.includes(store)));
-    for (const store of this.stores) yield* store.watch();
+    const altered: string[] = [];
+    for (const store of this.stores) {
+      const before = [...(store.layouts ?? [])];
+      yield* store.watch();
+      for (const [table, layout] of before) if (store.layouts?.get(table) !== layout) altered.push(table);
+    }
+    return altered;
   }
 
   *capture(): Task<State> {

@@ -8,10 +8,10 @@ import type { Context } from "./context.ts";
 import { changedRows, type State, tablesOf } from "./data.ts";
 import { tablesWithNewTimesOnly } from "./effects.ts";
 import { type HttpRequest, MessageReader } from "./http-message.ts";
-import { routeOf } from "./names.ts";
+import { GeneratedIds, routeOf } from "./names.ts";
 import { responseWithin } from "./service.ts";
 import { isExtension, quietMin, type Step } from "./steps.ts";
-import type { Changes, Row } from "./stores/store.ts";
+import { type Changes, type Row, StoreError } from "./stores/store.ts";
 import { type Task, until } from "./task.ts";
 
 export interface Recorded {
@@ -56,6 +56,7 @@ export class Recorder {
   /** The latest request that was let through on each connection. */
   private readonly exchanges = new Map<StreamEnd, Exchange>();
   private readonly secure = new Set<StreamEnd>();
+  private readonly generatedIds = new GeneratedIds();
 
   constructor(context: Context) {
     this.context = context;
@@ -88,9 +89,7 @@ export class Recorder {
         end = { kind: "timeout", message, detail: "Give each wait a timeout, or raise `timeoutSeconds`." };
       }
       const next =
-        end === undefined
-          ? yield* this.recordNext(recorded.length, () => typeof end === "object")
-          : undefined;
+        end === undefined ? yield* this.recordNext(recorded, () => typeof end === "object") : undefined;
       if (next !== undefined) recorded.push(next);
     }
     stop();
@@ -98,7 +97,8 @@ export class Recorder {
     return typeof end === "object" ? end : recorded;
   }
 
-  private *recordNext(index: number, hasFailed: () => boolean): Task<Recorded | undefined> {
+  private *recordNext(earlier: readonly Recorded[], hasFailed: () => boolean): Task<Recorded | undefined> {
+    const index = earlier.length;
     const { run, data, log, secrets } = this.context;
     const { end, release } = this.waiting.shift() as Recorder["waiting"][number];
     const base = yield* data.capture();
@@ -118,9 +118,9 @@ export class Recorder {
     secrets.learn(request.headers, `${path} ${request.body.toString()}`);
     yield* log.settle(recordingQuiet);
     secrets.learn(response.headers, response.body.toString());
-    // A service may open its database, or create its tables, when it gets its first request.
-    if (data.hasNewFiles || log.steps.some(({ shape }) => /\bcreate (\w+ )?table\b/i.test(shape)))
-      yield* data.watch();
+    const route = routeOf(request, this.generatedIds);
+    this.generatedIds.learn(`${path} ${request.body.toString()}`, response.body.toString());
+    yield* this.watchNewTables(route, earlier);
     const changes = changedRows(base, yield* data.capture());
     const [changed, renewed] = [tablesOf(changes), tablesWithNewTimesOnly(changes)];
     for (const table of steps.filter(isExtension).flatMap(({ writes }) => writes))
@@ -129,7 +129,20 @@ export class Recorder {
     const pauses = later.map(({ event }, i) => event.at - (later[i - 1]?.event.at ?? respondedAt));
     const quiet = quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);
     const status = response.isEndless || !sent.isComplete ? 0 : (response.status ?? 0);
-    return { index, request, route: routeOf(request), status, base, steps, changed, renewed, changes, quiet };
+    return { index, request, route, status, base, steps, changed, renewed, changes, quiet };
+  }
+
+  /** A service may open its database, or create and alter its tables, when a request needs that. */
+  private *watchNewTables(route: string, earlier: readonly Recorded[]): Task {
+    const { data, log } = this.context;
+    const changesSchema = log.steps.some(({ shape }) => /\b(create (\w+ )?|alter )table\b/i.test(shape));
+    if (!data.hasNewFiles && !changesSchema) return;
+    const altered = yield* data.watch();
+    const table = altered.find((name) => earlier.some(({ changed }) => changed.has(name)));
+    if (table !== undefined)
+      throw new StoreError(
+        `${route} (request ${earlier.length + 1}) changes the columns of ${table}, to which an earlier request has written. Make that change in the setup, or before those requests.`,
+      );
   }
 
   private holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean {

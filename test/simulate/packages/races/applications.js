@@ -58,6 +58,14 @@ const routes = {
     await rows("update logins set claimed = true where sid = $1", id);
   },
   async page() {},
+  async migrate(request) {
+    await rows(`alter table ${request.url.split("/")[2]} add column if not exists note text`);
+  },
+  // Its ids are short, and have no digit.
+  async posts(request, response) {
+    if (request.url === "/posts") return void response.write('{"objectId":"TrxoICMHJS"}');
+    await routes.long();
+  },
   // As in GraphQL, a deadlock is reported with status 200.
   async graphql(request, response) {
     response.write(JSON.stringify(await (request.url.endsWith("back") ? move(2, 1) : move(1, 2))));

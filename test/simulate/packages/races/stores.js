@@ -22,6 +22,18 @@ async function increment(key) {
 
 const routes = {
   open: () => void sqlite(),
+  migrate() {
+    const columns = sqlite().pragma("table_info(tickets)");
+    if (columns.length === 1)
+      sqlite().exec("alter table tickets add column uses int; insert into tickets values (1, 0)");
+  },
+  async use() {
+    const { uses } = sqlite().prepare("select uses from tickets").get();
+    await sleep(20);
+    sqlite()
+      .prepare("update tickets set uses = ?")
+      .run(uses + 1);
+  },
   async signup(name, request) {
     if (sqlite().prepare("select id from users where name = ?").get(name)) return 409;
     await sleep(20);

@@ -103,9 +103,14 @@ const listTables = `with recursive parts (whole, part) as (
   ) select name::text, array_agg(relation::regclass::text order by relation) as tables
     from closure join pg_class on oid = relation and relkind = 'r' group by name`;
 
+const listLayouts = `select c.oid::regclass::text as name, (select string_agg(attnum || ' ' || atttypid, ',' order by attnum)
+    from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as layout
+  from ${userRelations} and c.relkind = 'r'`;
+
 export class PostgresStore implements Store<StoredRow> {
   readonly kind = "postgres";
   readonly target: string;
+  readonly layouts: Map<string, string> = new Map();
   private readonly ask: Ask;
   /** Distinguishes its tables from those of other databases. */
   private readonly prefix: string;
@@ -130,6 +135,8 @@ export class PostgresStore implements Store<StoredRow> {
     this.footprints = new SqlFootprints(
       new Map(names.map(({ name, tables }) => [name, tables.map((table) => this.nameOf(table))])),
     );
+    for (const { name, layout } of yield* select<{ name: string; layout: string }>(this.ask, listLayouts))
+      this.layouts.set(this.nameOf(name), layout);
   }
 
   *takeChanges(): Task<Changes<StoredRow>> {

@@ -35,6 +35,7 @@ export class SqliteStore implements Store<StoredRow> {
   readonly kind = "sqlite";
   readonly target: string;
   readonly isInMemory: boolean;
+  readonly layouts: Map<string, string> = new Map();
   private readonly prefix: string;
   private readonly tables = new Map<string, Table>();
   /** By table, the rowids that a statement has written since `takeChanges`, even if it was rolled back. */
@@ -68,8 +69,10 @@ export class SqliteStore implements Store<StoredRow> {
       for (const [name, type, hasNoRowid] of listed as [string, string, bigint][]) {
         if (type === "view" || type === "virtual" || name === "sqlite_schema") continue;
         names.set(name.toLowerCase(), [this.prefix + name]);
-        if (this.tables.has(name)) continue;
         const table = describeTable(connection, name, type === "shadow", hasNoRowid === 1n);
+        const layout = JSON.stringify(table.columns);
+        if (this.layouts.get(this.prefix + name) === layout) continue;
+        this.layouts.set(this.prefix + name, layout);
         for (const [key, literals] of readRows(connection, table, "true")) table.known.set(key, literals);
         this.tables.set(name, table);
       }

@@ -43,6 +43,8 @@ export interface Store<Own extends Item = Item> {
   readonly kind: "postgres" | "sqlite" | "redis" | "stand-in";
   /** Begins to track the tables that are not tracked yet. Their present rows count as unchanged. */
   watch(): Task;
+  /** By table, a text that changes with its columns, as of the last `watch`. */
+  readonly layouts?: ReadonlyMap<string, string>;
   /** What has been committed since the previous call. An update is a removal and an addition. */
   takeChanges(): Task<Changes<Own>>;
   /** Changes the data without side effects. `takeChanges` has just been called, and will not report this. */
