@@ -16,6 +16,7 @@ describe("findRaces on the habits of real applications", () => {
   const schema = `create table accounts (id int primary key, balance int);
 insert into accounts values (1, 100), (2, 100);
 create table logins (sid text, claimed bool);
+create table line (id serial primary key, cart int, price int default 5);
 create table gifts (wrapped bool);
 create table carts as select 0 as items, null::int as channel;
 create table visits as select now() as expires;`;
@@ -34,6 +35,13 @@ create table visits as select now() as expires;`;
     expect(late.error).to.include("POST /migrate/accounts (request 2) changes the columns of accounts");
     const early = await search({ ...service, ...posting("/migrate/accounts", "/long") });
     expect(namesOf(early), early.report).to.deep.equal(["data POST /long: accounts"]);
+  });
+
+  it("shows the last writes of a long request, and the null of an orphan, in a table named like a type", async () => {
+    const { findings, report } = await search({ ...service, ...posting("/ship"), only: "POST /ship: line" });
+    expect(report).to.match(/line has an extra row: cart=null/);
+    const inserts = findings[0].steps.filter(({ text }) => text.startsWith("insert"));
+    expect(inserts.map(({ side }) => side)).to.have.members(["A", "B"]);
   });
 
   it("keeps a returned id out of a finding's name, even if it looks like a word", async () => {

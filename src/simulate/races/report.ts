@@ -14,7 +14,7 @@ export const explanations: Readonly<Record<RaceFinding["kind"], string>> = {
   data: "No order of these requests leaves this data.",
   exit: "These requests make the service exit, which neither order does.",
   response: "The data is right, but no order of these requests gives these responses.",
-  error: "The data is right, but a request fails, which it does in neither order.",
+  error: "The data is right, but a request fails with an error that neither order gives.",
 };
 
 export function isNote({ kind }: RaceFinding): boolean {
@@ -86,7 +86,7 @@ export function coverage(summary: RaceSummary): string[] {
   return [
     `${count(requests, "request")}: ${count(tried, "pair")} tried in ${count(trials, "trial")}, ${skipped} skipped, ${notJudged.length} not judged.`,
     ...(error === undefined ? [] : [`The search has stopped. ${error}`]),
-    ...(remaining === 0 ? [] : [`The search stopped with ${count(remaining, "pair")} to go.`]),
+    ...(remaining === 0 ? [] : [`The search stopped before it had finished ${count(remaining, "pair")}.`]),
     ...(notJudged.length === 0 ? [] : ["Not judged, because state outside the databases affects them:"]),
     ...more(notJudged, listedMax).map((line) => `  ${line}`),
     ...(masked.length === 0

@@ -140,5 +140,5 @@ async function resultOf(config: RaceConfig, origin: RaceOrigin, stack: string): 
 function progressText(name: string, result: RaceResult | undefined): string {
   if (result === undefined) return `${name}: starting the service and recording the script`;
   const { pairs, trials, findings } = result;
-  return `${name}: ${count(pairs.tried, "pair")} tried, ${pairs.remaining} to go, ${count(trials, "trial")}, ${count(findings.length, "finding")}`;
+  return `${name}: ${count(pairs.tried, "pair")} tried, ${pairs.remaining} unfinished, ${count(trials, "trial")}, ${count(findings.length, "finding")}`;
 }

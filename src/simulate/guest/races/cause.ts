@@ -113,7 +113,7 @@ export function remedyOf(
   const isLookup =
     (hasFoundNothing(step) || write === step) && !/ ([<>]=?|between|overlaps|&) /.test(step.shape);
   if (write?.shape.startsWith("insert ") && isLookup)
-    return `Add a unique index on the columns of ${table} that the read checks, and handle the conflict.`;
+    return `Add a unique index on the columns of ${table} that the read checks, and handle the conflict. If such rows may repeat, lock their parent row instead.`;
   return step.kind === "sqlite"
     ? "Do the read and the write in one transaction, with no await between them."
     : serialize;

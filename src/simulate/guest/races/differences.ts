@@ -69,7 +69,13 @@ function summary({ table, cells }: MaskedRow, changed: Effect): string {
   const counts = new Map<string, number>();
   for (const cell of others.flatMap((other) => other.cells))
     counts.set(`${cell}`, (counts.get(`${cell}`) ?? 0) + 1);
-  const informative = cells.filter(([, value]) => !uninformative.has(value));
+  // A null where the other rows have a value often marks an orphan.
+  const filled = new Set(
+    others.flatMap((other) => other.cells).flatMap(([path, value]) => (value === "null" ? [] : [path])),
+  );
+  const informative = cells.filter(([path, value]) =>
+    value === "null" ? filled.has(path) : !uninformative.has(value),
+  );
   const byRarity = informative.sort((a, b) => (counts.get(`${a}`) ?? 0) - (counts.get(`${b}`) ?? 0));
   return shown(byRarity.length > 0 ? byRarity : cells);
 }

@@ -66,7 +66,7 @@ export interface RaceResult {
     readonly skipped: number;
     /** Those whose serial runs could not be repeated, each with the reason. */
     readonly notJudged: readonly string[];
-    /** Those that the search did not reach before it was stopped. */
+    /** Those that the search had not finished when it was stopped. Some may also count as tried. */
     readonly remaining: number;
   };
   /** The runs in which requests were interleaved. */

@@ -12,7 +12,8 @@ const textCharsMax = 240;
 const valuesCharsMax = 120;
 
 /**
- * Leaves out the steps on tables that have no part in the outcome, and transactions that have nothing else.
+ * Leaves out the steps on tables that have no part in the outcome, and transactions that have nothing else. If
+ * too many remain, it shows only the stale read, the writes that decide the outcome, and their transactions.
  * @param differing the tables whose data is wrong.
  */
 export function shownSteps(
@@ -38,7 +39,11 @@ export function shownSteps(
   const isDecisive = (step: Step): boolean =>
     hasFailed(step) || step === stale?.write || step.writes.some((table) => differing.includes(table));
   const ends = shown.filter(isDecisive).map((step) => shown.indexOf(commitOf(step, shown)) + 1);
-  const all = folded(shown.slice(0, stale === undefined ? undefined : Math.max(...ends)), stale?.step);
+  const untilDecided = shown.slice(0, stale === undefined ? undefined : Math.max(...ends));
+  const isEssential = (step: Step): boolean =>
+    step === stale?.step || step.control !== undefined || isDecisive(step);
+  const complete = folded(untilDecided, stale?.step);
+  const all = complete.length <= stepsMax ? complete : folded(untilDecided.filter(isEssential), stale?.step);
   const staleAt = all.findIndex(({ isStale }) => isStale);
   const start = Math.max(0, Math.min(staleAt - contextMax, all.length - stepsMax));
   const page = all.slice(start, start + stepsMax);

@@ -58,6 +58,14 @@ const routes = {
     await rows("update logins set claimed = true where sid = $1", id);
   },
   async page() {},
+  // The table has the name of a built-in type. The request is long, and leaves an orphan.
+  async ship() {
+    const [{ id }] = await rows("select max(id) as id from line");
+    for (let i = 0; i < 25; i++) await rows(`select count(*) as n${i} from line`);
+    await rows("update line set cart = null");
+    await rows("insert into line (cart) values (1)");
+    await rows("delete from line where id = $1", id);
+  },
   async migrate(request) {
     await rows(`alter table ${request.url.split("/")[2]} add column if not exists note text`);
   },

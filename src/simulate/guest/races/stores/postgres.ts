@@ -74,21 +74,23 @@ const install = `create schema quorumlog_races;
 
   create function quorumlog_races.apply(changes jsonb) returns void
     ${fixedSettings} set session_replication_role = replica language plpgsql as $$
-  declare change record; key text; columns text; literal text; begin
+  declare change record; row_type regtype; key text; columns text; literal text; begin
     for change in select * from jsonb_to_recordset(changes) as (name regclass, removed text[], added text[]) loop
+      -- The name of a table may also be that of a built-in type, such as line.
+      select reltype into row_type from pg_class where oid = change.name;
       select string_agg(format('t.%1$I = r.%1$I', attname), ' and ') into key from pg_index join pg_attribute
         on attrelid = indrelid and attnum = any (indkey) where indrelid = change.name and indisprimary;
       select string_agg(quote_ident(attname), ',') into columns from pg_attribute
         where attrelid = change.name and attnum > 0 and not attisdropped and attgenerated = '';
       if key is not null then
-        execute format('delete from only %1$s t using (select (x::%1$s).* from unnest($1) x) r where %2$s',
-          change.name, key) using change.removed;
+        execute format('delete from only %1$s t using (select (x::%3$s).* from unnest($1) x) r where %2$s',
+          change.name, key, row_type) using change.removed;
       else foreach literal in array change.removed loop
         execute format('delete from only %1$s where ctid = (select ctid from only %1$s t where (t.*)::text = $1 limit 1)',
           change.name) using literal;
       end loop; end if;
       execute format('insert into %1$s (%2$s) overriding system value
-        select %2$s from (select (x::%1$s).* from unnest($1) x) r', change.name, columns) using change.added;
+        select %2$s from (select (x::%3$s).* from unnest($1) x) r', change.name, columns, row_type) using change.added;
     end loop;
   end $$`;
 
