@@ -13,7 +13,7 @@ import { namesOf, posting, search } from "./support/races.ts";
 describe("findRaces on the habits of real applications", () => {
   needsPostgres();
   inProject();
-  const schema = `create table accounts (id int primary key, balance int);
+  const schema = `create table accounts (id int primary key, balance int, is_frozen bool default false);
 insert into accounts values (1, 100), (2, 100);
 create table logins (sid text, claimed bool);
 create table line (id serial primary key, cart int, price int default 5);
@@ -42,6 +42,18 @@ create table visits as select now() as expires;`;
     expect(report).to.match(/line has an extra row: cart=null/);
     const inserts = findings[0].steps.filter(({ text }) => text.startsWith("insert"));
     expect(inserts.map(({ side }) => side)).to.have.members(["A", "B"]);
+  });
+
+  it("blames the request whose write has waited for a lock, not the one that committed meanwhile", async () => {
+    const summary = await search({ ...service, ...posting("/freeze", "/reset") });
+    expect(namesOf(summary), summary.report).to.deep.equal(["data POST /reset: accounts"]);
+  });
+
+  it("warns of an exit that needs no race", async () => {
+    const { warnings } = await search({ ...service, ...posting("/close", "/transfer") });
+    expect(warnings.join()).to.match(
+      /Even without a race, after POST \/close and then POST \/close: app .*3/,
+    );
   });
 
   it("keeps a returned id out of a finding's name, even if it looks like a word", async () => {

@@ -102,6 +102,12 @@ describe("findRaces on SQLite, Redis and memory", () => {
     expect(namesOf(summary)).to.deep.equal(["data POST /signup/ann: users"]);
   });
 
+  it("warns that it has not observed the request that opened the database", async () => {
+    const { warnings } = await run(["/signup/ann", "/like-atomically"]);
+    expect(warnings).to.have.length(1);
+    expect(warnings[0]).to.include("POST /signup/ann (request 1) may not have been searched");
+  });
+
   it("compares a column that a request has added to a SQLite table", async () => {
     const summary = await run(["/open", "/migrate", "/use"]);
     expect(namesOf(summary), summary.report).to.deep.equal(["data POST /use: tickets"]);

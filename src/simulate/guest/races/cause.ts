@@ -41,7 +41,7 @@ export function staleReadOf(
     return step.reads.flatMap((table) => {
       const write = steps.findLast((one) => one.by === otherSide[side] && one.writes.includes(table));
       if (write === undefined || steps.indexOf(commitOf(write, steps)) < i) return [];
-      const actsLater = steps.indexOf(commitOf(decisiveWrite, steps)) > steps.indexOf(write);
+      const actsLater = takesEffectAfter(commitOf(decisiveWrite, steps), write, steps);
       // A query names its main table before those that it joins.
       const tieBreak = Number(side === held) + Number(table === step.reads[0]) / 2;
       const score = 8 * Number(actsLater) + 6 * change + 6 * Number(tables.includes(table)) + tieBreak;
@@ -51,6 +51,15 @@ export function staleReadOf(
     });
   });
   return candidates.sort((a, b) => a.score - b.score).at(-1);
+}
+
+/** A statement that has waited for a lock takes effect when it ends, just after the one that has released the lock. */
+function takesEffectAfter(one: Step, other: Step, steps: readonly Step[]): boolean {
+  const timeOf = ({ event }: Step): number =>
+    event.kind === "statement" && event.blockers !== undefined && event.end !== undefined
+      ? event.end.at + 0.5
+      : event.at;
+  return (timeOf(one) - timeOf(other) || steps.indexOf(one) - steps.indexOf(other)) > 0;
 }
 
 const serialize =

@@ -24,6 +24,12 @@ interface Counted {
 /** How the data differs from what it was when the watch began. */
 export type State = ReadonlyMap<string, Counted>;
 
+interface SchemaChanges {
+  readonly added: string[];
+  /** The tables whose columns have changed. Their rows in earlier states cannot be restored. */
+  readonly altered: string[];
+}
+
 /** A lock that is held for this long belongs to a transaction that the service has abandoned. */
 const lockWaitMax: Micros = 30 * second;
 
@@ -85,19 +91,17 @@ export class Data {
     return [...this.sqliteStores.values()].some((store) => !this.stores.includes(store));
   }
 
-  /**
-   * Adds the SQLite files and the tables that have appeared since the last call.
-   * @returns the tables whose columns have changed. Their rows in earlier states cannot be restored.
-   */
-  *watch(): Task<string[]> {
+  /** Adds the SQLite files and the tables that have appeared since the last call. */
+  *watch(): Task<SchemaChanges> {
     this.stores.push(...[...this.sqliteStores.values()].filter((store) => !this.stores.includes(store)));
-    const altered: string[] = [];
+    const changes: SchemaChanges = { added: [], altered: [] };
     for (const store of this.stores) {
-      const before = [...(store.layouts ?? [])];
+      const before = new Map(store.layouts);
       yield* store.watch();
-      for (const [table, layout] of before) if (store.layouts?.get(table) !== layout) altered.push(table);
+      for (const [table, layout] of store.layouts ?? [])
+        if (before.get(table) !== layout) changes[before.has(table) ? "altered" : "added"].push(table);
     }
-    return altered;
+    return changes;
   }
 
   *capture(): Task<State> {

@@ -22,6 +22,8 @@ export interface Ledger {
   readonly findings: Findings;
   readonly isExcluded: Exclusion;
   readonly masked: Set<string>;
+  /** How the service has exited in a serial run, and the first requests that caused it. */
+  readonly serialExits: Map<string, string>;
   trials: number;
 }
 
@@ -101,6 +103,8 @@ export class Examination {
       const run = yield* this.runner.serial(first);
       this.serial.push(run);
       const { status, steps, route } = this.pair.recorded[first];
+      for (const exit of run.exits.filter((one) => !this.ledger.serialExits.has(one)))
+        this.ledger.serialExits.set(exit, `${route} and then ${this.pair.recorded[otherSide[first]].route}`);
       if (first !== this.orders[0] || !isSuccess(status)) continue;
       if (!isSuccess(run.answers[first].status))
         return `${route} answered ${status} in the script, and ${run.answers[first].status || "nothing"} when it was repeated`;

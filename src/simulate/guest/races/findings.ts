@@ -147,9 +147,13 @@ function causeOf(witness: Witness): string {
   return stale === undefined ? findingName(witness) : `${stale.step.shape}\n${stale.write.shape}`;
 }
 
-/** A race that needs a stall is less likely than one that does not. */
-function rankOf({ anomaly, stall }: Witness): number {
-  return 2 * seriousness.indexOf(anomaly.kind) + Number(stall > 0);
+/**
+ * A race that needs a stall is less likely than one that does not. One that leaves the table of its stale read right
+ * tends to be less serious, such as a repeated audit event.
+ */
+function rankOf({ anomaly, stall, stale }: Witness): number {
+  const isIndirect = stale !== undefined && !anomaly.tables.includes(stale.table);
+  return 4 * seriousness.indexOf(anomaly.kind) + 2 * Number(stall > 0) + Number(isIndirect);
 }
 
 function partnerOf({ pair, stale }: Witness): string {

@@ -30,6 +30,8 @@ export interface Recorded {
   /** The tables in which it changed only times, or the lifetime of keys. */
   readonly renewed: ReadonlySet<string>;
   readonly changes: Changes<Row>;
+  /** Whether it may have written to tables before they were watched. */
+  readonly isUnobserved: boolean;
   /** After this long without a step, that work is over. */
   readonly quiet: Micros;
 }
@@ -120,7 +122,7 @@ export class Recorder {
     secrets.learn(response.headers, response.body.toString());
     const route = routeOf(request, this.generatedIds);
     this.generatedIds.learn(`${path} ${request.body.toString()}`, response.body.toString());
-    yield* this.watchNewTables(route, earlier);
+    const newTables = yield* this.watchNewTables(route, earlier);
     const changes = changedRows(base, yield* data.capture());
     const [changed, renewed] = [tablesOf(changes), tablesWithNewTimesOnly(changes)];
     for (const table of steps.filter(isExtension).flatMap(({ writes }) => writes))
@@ -129,20 +131,23 @@ export class Recorder {
     const pauses = later.map(({ event }, i) => event.at - (later[i - 1]?.event.at ?? respondedAt));
     const quiet = quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);
     const status = response.isEndless || !sent.isComplete ? 0 : (response.status ?? 0);
-    return { index, request, route, status, base, steps, changed, renewed, changes, quiet };
+    const isUnobserved =
+      method !== "GET" && newTables.length > 0 && !newTables.some((table) => changed.has(table));
+    return { index, request, route, isUnobserved, status, base, steps, changed, renewed, changes, quiet };
   }
 
-  /** A service may open its database, or create and alter its tables, when a request needs that. */
-  private *watchNewTables(route: string, earlier: readonly Recorded[]): Task {
+  /** A service may open its database, or create and alter its tables, when a request needs that. @returns the new ones. */
+  private *watchNewTables(route: string, earlier: readonly Recorded[]): Task<string[]> {
     const { data, log } = this.context;
     const changesSchema = log.steps.some(({ shape }) => /\b(create (\w+ )?|alter )table\b/i.test(shape));
-    if (!data.hasNewFiles && !changesSchema) return;
-    const altered = yield* data.watch();
+    if (!data.hasNewFiles && !changesSchema) return [];
+    const { added, altered } = yield* data.watch();
     const table = altered.find((name) => earlier.some(({ changed }) => changed.has(name)));
     if (table !== undefined)
       throw new StoreError(
         `${route} (request ${earlier.length + 1}) changes the columns of ${table}, to which an earlier request has written. Make that change in the setup, or before those requests.`,
       );
+    return added;
   }
 
   private holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean {

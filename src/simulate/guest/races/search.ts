@@ -58,6 +58,7 @@ export class Search {
       findings: new Findings(callees, plan.only),
       isExcluded,
       masked: new Set(),
+      serialExits: new Map(),
       trials: 0,
     };
   }
@@ -76,7 +77,13 @@ export class Search {
       masked: [...this.exclusions.automatic, ...ledger.masked]
         .filter((name) => !name.startsWith("a later "))
         .sort(),
-      warnings: this.warnings,
+      warnings: [
+        ...this.warnings,
+        ...Array.from(
+          ledger.serialExits,
+          ([exit, requests]) => `Even without a race, after ${requests}: ${exit}`,
+        ),
+      ],
       ...(this.error !== undefined && { error: this.error }),
     };
   }
@@ -92,6 +99,10 @@ export class Search {
     isSearching();
     this.script = recording;
     this.use(recording);
+    for (const { route, index } of recording.filter(({ isUnobserved }) => isUnobserved))
+      this.warnings.push(
+        `${route} (request ${index + 1}) may not have been searched, because it created its tables or opened its database. Send a request that does so first, such as in the setup.`,
+      );
     const unknown = routesIn(this.plan.only ?? "").find(
       (name) => !recording.some(({ route }) => route === name),
     );

@@ -23,6 +23,14 @@ async function move(from, to) {
   }
 }
 
+async function inTransaction(act) {
+  const connection = await pool.connect();
+  await connection.query("begin");
+  await act((...statement) => connection.query(...statement));
+  await connection.query("commit");
+  connection.release();
+}
+
 let limitedCalls = 0;
 const routes = {
   // The table is created when it is first needed.
@@ -58,6 +66,22 @@ const routes = {
     await rows("update logins set claimed = true where sid = $1", id);
   },
   async page() {},
+  // This route is right.
+  freeze: () =>
+    inTransaction(async (query) => {
+      await query("select * from accounts where id = 1");
+      await query("update accounts set is_frozen = true where id = 1");
+      await query("select * from accounts where id = 1");
+    }),
+  // It writes back a column that it does not change.
+  reset: () =>
+    inTransaction(async (query) => {
+      const [{ is_frozen }] = (await query("select * from accounts where id = 1")).rows;
+      await query("update accounts set balance = 0, is_frozen = $1 where id = 1", [is_frozen]);
+    }),
+  async close() {
+    if ((await rows("delete from accounts where id = 2 returning id")).length === 0) process.exit(3);
+  },
   // The table has the name of a built-in type. The request is long, and leaves an orphan.
   async ship() {
     const [{ id }] = await rows("select max(id) as id from line");
