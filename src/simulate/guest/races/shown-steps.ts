@@ -13,7 +13,8 @@ const valuesCharsMax = 120;
 
 /**
  * Leaves out the steps on tables that have no part in the outcome, and transactions that have nothing else. If
- * too many remain, it shows only the stale read, the writes that decide the outcome, and their transactions.
+ * too many remain, it shows only the transactions, the stale read and the writes that decide the outcome; without a
+ * stale read, all writes.
  * @param differing the tables whose data is wrong.
  */
 export function shownSteps(
@@ -41,7 +42,9 @@ export function shownSteps(
   const ends = shown.filter(isDecisive).map((step) => shown.indexOf(commitOf(step, shown)) + 1);
   const untilDecided = shown.slice(0, stale === undefined ? undefined : Math.max(...ends));
   const isEssential = (step: Step): boolean =>
-    step === stale?.step || step.control !== undefined || isDecisive(step);
+    (stale === undefined ? step.writes.length > 0 : step === stale.step) ||
+    step.control !== undefined ||
+    isDecisive(step);
   const complete = folded(untilDecided, stale?.step);
   const all = complete.length <= stepsMax ? complete : folded(untilDecided.filter(isEssential), stale?.step);
   const staleAt = all.findIndex(({ isStale }) => isStale);
