@@ -71,6 +71,21 @@ describe("a stream client under overload", () => {
     expect(clock.fired).to.equal(fired);
   });
 
+  it("sends no waiting record once a callback has closed it", () => {
+    const { clock, client, received, write } = slowProxy();
+    let receivedBeforeClose = 0;
+    client.write("heavy", payload, undefined, () => {
+      receivedBeforeClose = received.length;
+      client.close();
+    });
+    const results = write("heavy", 100);
+    clock.pass(10 * second);
+    expect(results.filter((result) => result.startsWith("closed")).length).to.equal(
+      101 - receivedBeforeClose,
+    );
+    expect(received.length).to.equal(receivedBeforeClose).and.to.be.within(1, 50);
+  });
+
   it("lets a light stream pass a heavy one", () => {
     const { clock, write } = slowProxy();
     write("heavy", 500);
