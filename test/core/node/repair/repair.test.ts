@@ -104,6 +104,16 @@ describe("repair", () => {
     expect(log.told).to.deep.equal([{ first: 10, last: 19 }]);
   });
 
+  it("drops a duplicate of earlier copies without starting again", () => {
+    const log = new HurtLog(whole, 10, 19, 100_000);
+    log.repair.requestCopies();
+    log.answer(whole, 3);
+    log.repair.received(log.before, whole.slice(10, 13));
+    expect(log.asked.at(-1)).to.include({ first: 13 });
+    log.answer(whole, 7);
+    expect(log.told).to.deep.equal([{ first: 10, last: 19 }]);
+  });
+
   it("never exceeds its buffer limit, however large the range is", () => {
     for (const count of [1, 3, 7]) {
       const log = new HurtLog(whole, 1, 398, 4_000);
