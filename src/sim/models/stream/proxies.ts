@@ -46,7 +46,12 @@ class ProxyMachine implements SimNode {
     const { self, stream } = this;
     const { metadata } = stream;
     const { config, proxy: limits } = run.settings;
-    const onTakeover = (name: string, owner: string): void => run.onDeposed?.(name, owner);
+    const onTakeover = (name: string, owner: string): void => {
+      // The owner's writes may fail from now on, before this proxy has opened the stream.
+      const model = run.models.streams.get(name);
+      if (model !== undefined) model.lastWriter = stream.name;
+      run.onDeposed?.(name, owner);
+    };
     this.proxy = new WriteProxy({ ports: stream, metadata, config, limits, self, onTakeover });
     this.monitor = new ProxyMonitor(stream, self, this.proxy, calmSince);
     const { sweepInterval: interval } = run.settings;

@@ -65,7 +65,7 @@ export class StreamModel {
   txidMax = 0n;
   /** Nothing is promised about a stream once its deletion has started. */
   isDeleted = false;
-  /** The process that last started to take the stream over. */
+  /** The process that last deposed its owner, or started to take the stream over. */
   lastWriter = "";
   private readonly submissions: Map<string, Submission>;
   private readonly byText = new Map<string, ModelRecord>();
