@@ -1,5 +1,5 @@
 import { type Task, wait } from "../../../core/base/task.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { Random } from "../../../core/io/random.ts";
 import type { Dlsn } from "../../../core/stream/dlsn.ts";
 import type { StreamFault } from "../../../core/stream/fault.ts";
@@ -55,6 +55,8 @@ export class StreamWriterClient {
   private pendingBytes = 0;
   /** The stream of each record without a result. */
   private readonly pending = new Map<string, string>();
+  /** When a record of each stream was last acknowledged. Later ones may wait for as long as that continues. */
+  private readonly acknowledgedAt = new Map<string, Micros>();
   private isClosed = false;
   /** The records that were pending when it was closed. */
   private closedRecords: readonly string[] = [];
@@ -162,9 +164,14 @@ export class StreamWriterClient {
     };
     const id = client.write(model.name, bytesOf(text), txid, (error, dlsn) => {
       const elapsed = clock.monotonic() - startedAt;
-      const isLate = elapsed > acceptTimeout + 2 * backlogTimeout + 2 * second;
+      const stalled = Math.min(
+        elapsed,
+        clock.monotonic() - (this.acknowledgedAt.get(model.name) ?? startedAt),
+      );
+      if (error === undefined) this.acknowledgedAt.set(model.name, clock.monotonic());
+      const isLate = stalled > acceptTimeout + 2 * backlogTimeout + 2 * second;
       if (isLate && run.world.undisturbedSince([process.host.process.id]) <= since)
-        fail("stream-progress", `has its result only after ${elapsed} microseconds`);
+        fail("stream-progress", `has its result only after ${stalled} microseconds without progress`);
       if (id !== undefined && !this.pending.has(text)) fail("written-once", "has a second result");
       release();
       endWrite(process, target, text, error, dlsn);
