@@ -55,7 +55,7 @@ export class StreamWriterClient {
   private pendingBytes = 0;
   /** The stream of each record without a result. */
   private readonly pending = new Map<string, string>();
-  /** When a record of each stream was last acknowledged. Later ones may wait for as long as that continues. */
+  /** When the oldest pending record of each stream was last acknowledged. Later ones may wait for as long as that continues. */
   private readonly acknowledgedAt = new Map<string, Micros>();
   private isClosed = false;
   /** The records that were pending when it was closed. */
@@ -168,7 +168,8 @@ export class StreamWriterClient {
         elapsed,
         clock.monotonic() - (this.acknowledgedAt.get(model.name) ?? startedAt),
       );
-      if (error === undefined) this.acknowledgedAt.set(model.name, clock.monotonic());
+      if (error === undefined && this.oldestOf(model.name) === text)
+        this.acknowledgedAt.set(model.name, clock.monotonic());
       const isLate = stalled > acceptTimeout + 2 * backlogTimeout + 2 * second;
       if (isLate && run.world.undisturbedSince([process.host.process.id]) <= since)
         fail("stream-progress", `has its result only after ${stalled} microseconds without progress`);
@@ -209,6 +210,11 @@ export class StreamWriterClient {
     this.timeouts.set(text, timeOut);
     if (this.withdraws && process.draw(12) === 0 && !run.isFinished)
       clock.at(startedAt + process.draw(process.pick([5, 500]) * millisecond), timeOut);
+  }
+
+  private oldestOf(stream: string): string | undefined {
+    for (const [text, name] of this.pending) if (name === stream) return text;
+    return undefined;
   }
 
   withdrawAll(): void {

@@ -1,5 +1,6 @@
 // Large transfers over slow links. `transfer-uses-link`: each takes at most twice as long as the link needs.
 
+import { assert } from "../../../../core/base/assert.ts";
 import { type Task, wait } from "../../../../core/base/task.ts";
 import { type Micros, mebibyte, second } from "../../../../core/base/units.ts";
 import { isAcknowledged, totalBytes } from "./load-client.ts";
@@ -56,6 +57,7 @@ export function* catchUp(run: LoadRun): Task<void> {
   yield* run.sleep(second);
   yield* fill(run);
   const target = commitIndexes.highest;
+  assert(target >= 0, "the leader has committed the writes");
   function* transfer(): Task<void> {
     const from = run.now;
     const limit = timeLimit(run, storedBytes);
