@@ -51,14 +51,12 @@ create table visits as select now() as expires;`;
 
   it("warns of an exit that needs no race", async () => {
     const { warnings } = await search({ ...service, ...posting("/close", "/transfer") });
-    expect(warnings.join()).to.match(
-      /Even without a race, after POST \/close and then POST \/close: app .*3/,
-    );
+    expect(warnings.join()).to.match(/Even without a race, after POST \/close: app .*3/);
   });
 
   it("keeps a returned id out of a finding's name, even if it looks like a word", async () => {
-    const summary = await search({ ...service, ...posting("/posts", "/posts/TrxoICMHJS") });
-    expect(namesOf(summary), summary.report).to.deep.equal(["data POST /posts/:id: accounts"]);
+    const summary = await search({ ...service, ...posting("/posts", "/posts/TrxoICMHJS/comments") });
+    expect(namesOf(summary), summary.report).to.deep.equal(["data POST /posts/:id/comments: accounts"]);
   });
 
   it("restarts the service for a pair even if the script cannot run a second time", async () => {

@@ -111,6 +111,7 @@ describe("findRaces on SQLite, Redis and memory", () => {
   it("compares a column that a request has added to a SQLite table", async () => {
     const summary = await run(["/open", "/migrate", "/use"]);
     expect(namesOf(summary), summary.report).to.deep.equal(["data POST /use: tickets"]);
+    expect(summary.warnings.join()).to.include("POST /migrate (request 2) may not have been searched");
     expect((await run(["/open", "/ticket", "/migrate"])).error).to.include("changes the columns of tickets");
   });
 

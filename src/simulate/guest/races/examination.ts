@@ -22,7 +22,7 @@ export interface Ledger {
   readonly findings: Findings;
   readonly isExcluded: Exclusion;
   readonly masked: Set<string>;
-  /** How the service has exited in a serial run, and the first requests that caused it. */
+  /** By the route that was sent last before it: how the service has first exited in a serial run. */
   readonly serialExits: Map<string, string>;
   trials: number;
 }
@@ -103,8 +103,7 @@ export class Examination {
       const run = yield* this.runner.serial(first);
       this.serial.push(run);
       const { status, steps, route } = this.pair.recorded[first];
-      for (const exit of run.exits.filter((one) => !this.ledger.serialExits.has(one)))
-        this.ledger.serialExits.set(exit, `${route} and then ${this.pair.recorded[otherSide[first]].route}`);
+      this.noteExit(run);
       if (first !== this.orders[0] || !isSuccess(status)) continue;
       if (!isSuccess(run.answers[first].status))
         return `${route} answered ${status} in the script, and ${run.answers[first].status || "nothing"} when it was repeated`;
@@ -113,6 +112,12 @@ export class Examination {
         return `${route} did nothing when it was repeated`;
     }
     return undefined;
+  }
+
+  private noteExit({ first, answers, exits: [exit] }: SerialRun): void {
+    const { serialExits } = this.ledger;
+    const { route } = this.pair.recorded[answers[first].status === 0 ? first : otherSide[first]];
+    if (exit !== undefined && !serialExits.has(route)) serialExits.set(route, exit);
   }
 
   private relevant(trace: Trace): Trace {

@@ -4,6 +4,9 @@ import type { HttpRequest } from "./http-message.ts";
 const scannedCharsMax = 100_000;
 const idField = /(?:"id|_id|Id|ID)"\s*:\s*"([\w-]{6,64})"/g;
 
+/** Such ids are constants, like those of the items of a menu. */
+const plainWords = /^[A-Z]?[a-z_-]+([A-Z][a-z]{2,})*$/;
+
 /** Whether a part of a path or a key looks like an id, not like a word. */
 export function isId(text: string): boolean {
   if (/^\d+$/.test(text)) return true;
@@ -21,7 +24,7 @@ export class GeneratedIds {
   learn(request: string, response: string): void {
     for (const word of request.slice(0, scannedCharsMax).split(/[^\w-]+/)) this.sentWords.add(word);
     for (const [, id = ""] of response.slice(0, scannedCharsMax).matchAll(idField))
-      if (!this.sentWords.has(id)) this.ids.add(id);
+      if (!this.sentWords.has(id) && !plainWords.test(id)) this.ids.add(id);
   }
 
   has(text: string): boolean {

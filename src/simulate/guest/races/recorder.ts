@@ -136,7 +136,7 @@ export class Recorder {
     return { index, request, route, isUnobserved, status, base, steps, changed, renewed, changes, quiet };
   }
 
-  /** A service may open its database, or create and alter its tables, when a request needs that. @returns the new ones. */
+  /** A service may open its database, or create and alter its tables, when a request needs that. @returns those tables. */
   private *watchNewTables(route: string, earlier: readonly Recorded[]): Task<string[]> {
     const { data, log } = this.context;
     const changesSchema = log.steps.some(({ shape }) => /\b(create (\w+ )?|alter )table\b/i.test(shape));
@@ -147,7 +147,7 @@ export class Recorder {
       throw new StoreError(
         `${route} (request ${earlier.length + 1}) changes the columns of ${table}, to which an earlier request has written. Make that change in the setup, or before those requests.`,
       );
-    return added;
+    return [...added, ...altered];
   }
 
   private holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean {

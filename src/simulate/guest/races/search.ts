@@ -79,10 +79,7 @@ export class Search {
         .sort(),
       warnings: [
         ...this.warnings,
-        ...Array.from(
-          ledger.serialExits,
-          ([exit, requests]) => `Even without a race, after ${requests}: ${exit}`,
-        ),
+        ...Array.from(ledger.serialExits, ([route, exit]) => `Even without a race, after ${route}: ${exit}`),
       ],
       ...(this.error !== undefined && { error: this.error }),
     };
@@ -101,7 +98,7 @@ export class Search {
     this.use(recording);
     for (const { route, index } of recording.filter(({ isUnobserved }) => isUnobserved))
       this.warnings.push(
-        `${route} (request ${index + 1}) may not have been searched, because it created its tables or opened its database. Send a request that does so first, such as in the setup.`,
+        `${route} (request ${index + 1}) may not have been searched, because it created or altered tables, or opened its database. Send a request that does so first, such as in the setup.`,
       );
     const unknown = routesIn(this.plan.only ?? "").find(
       (name) => !recording.some(({ route }) => route === name),

@@ -95,7 +95,8 @@ const routes = {
   },
   // Its ids are short, and have no digit.
   async posts(request, response) {
-    if (request.url === "/posts") return void response.write('{"objectId":"TrxoICMHJS"}');
+    if (request.url === "/posts")
+      return void response.write('{"objectId":"TrxoICMHJS","menu":{"id":"comments"}}');
     await routes.long();
   },
   // As in GraphQL, a deadlock is reported with status 200.
