@@ -88,7 +88,21 @@ function compareSyncs(s: RaftState): void {
 }
 
 function isSlowSync(s: RaftState, elapsed: Micros): boolean {
-  return elapsed >= Math.max(slowSyncMin, slowSyncFactor * s.followersSyncTime);
+  if (elapsed < slowSyncMin) return false;
+  return elapsed >= slowSyncFactor * Math.max(s.followersSyncTime, shortestAckWait(s));
+}
+
+/**
+ * For how long even the fastest follower has owed an acknowledgement. A busy leader notices those as late as its own
+ * syncs, which says nothing about its disk.
+ */
+function shortestAckWait({ progress, now }: RaftState): Micros {
+  let shortest = Number.POSITIVE_INFINITY;
+  for (const { ackTime } of progress.values()) {
+    const { target, startedAt } = ackTime.stopwatch;
+    shortest = Math.min(shortest, target === Number.POSITIVE_INFINITY ? 0 : now - startedAt);
+  }
+  return shortest;
 }
 
 /** Whether the local disk has long been far slower than those of a majority. The sync in progress counts too. */
