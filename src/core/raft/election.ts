@@ -14,7 +14,7 @@ import {
   traceOwnVote,
   voterValues,
 } from "./state.ts";
-import { areElectionsSlow, electionResultTimeout, noteDelay, silenceMax } from "./timeouts.ts";
+import { electionResultTimeout, noteDelay, silenceMax } from "./timeouts.ts";
 import { leaveTransfer, settleTransfer } from "./transfer.ts";
 import { counts, mayAskForVote, mayLead, mayVoteFor } from "./voters.ts";
 
@@ -241,7 +241,7 @@ export function onPreVote(s: RaftState, from: NodeId, m: PreVote): void {
 
 /** Two nodes whose pre-votes cross would split the vote. The shorter log withdraws, or else the higher id. */
 function yieldsTo(s: RaftState, rival: NodeId, m: PreVote): boolean {
-  if (!areElectionsSlow(s) || m.lowPriority === true) return false;
+  if (m.lowPriority === true) return false;
   return rival < s.self || !isUpToDate(s.log, m);
 }
 

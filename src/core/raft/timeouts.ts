@@ -63,11 +63,6 @@ export function electionResultTimeout(s: RaftState, electionTimeout: Micros): Mi
   return backoff * electionTimeout + s.timeoutExtension + Math.min(2 * s.saveTime, syncAllowanceMax);
 }
 
-/** Whether a split vote would cost much more than one configured timeout. */
-export function areElectionsSlow(s: RaftState): boolean {
-  return s.timeoutExtension > 0 || s.failedElections > 0 || s.saveTime > s.config.heartbeatInterval;
-}
-
 export function retransmitTimeout(s: RaftState, { ackTime }: Progress): Micros {
   return Math.max(s.config.retransmitTimeout, Math.min(delayFactor * ackTime.estimate, retransmitTimeoutMax));
 }

@@ -145,6 +145,17 @@ describe("adaptive timeouts", () => {
     expect(machine.raft.view.role).to.equal("pre-candidate");
   });
 
+  it("avoid a split vote when the first pre-votes cross: the higher id withdraws", () => {
+    const roles = [0, 2].map((self) => {
+      const machine = new Machine({ term: 1, config: { self: node(self) } });
+      machine.tick(timeLeft(machine));
+      machine.receive(2 - self, preVote(2));
+      machine.receive(2 - self, { type: "pre-vote-result", term: 2, granted: true });
+      return machine.raft.view.role;
+    });
+    expect(roles).to.deep.equal(["candidate", "follower"]);
+  });
+
   it("avoid a second split vote: the shorter log withdraws", () => {
     const machine = new Machine();
     machine.becomeCandidate();
