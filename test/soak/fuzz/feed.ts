@@ -34,6 +34,7 @@ const hexBytesMax = 256;
 /** Measure allocation for every Nth input only, because measuring is slower than decoding. */
 const measureEvery = 64;
 const triesMax = 3;
+const allocationTriesMax = 6;
 
 export function newTally(decoder: string): FuzzTally {
   return {
@@ -112,18 +113,23 @@ function slow(decoder: Decoder, input: Uint8Array): string | undefined {
   return least > inputMsMax ? `took ${Math.round(least)} ms, at most ${inputMsMax} are allowed` : undefined;
 }
 
-/** Measures allocation. Takes the minimum of several tries, to exclude noise such as garbage collection. */
+/**
+ * Measures allocation, as the minimum of several tries: the heap also grows by up to a few hundred KiB when V8
+ * compiles code. A try during which the heap shrank shows nothing, because a collection has masked the allocation.
+ */
 function measured(decoder: Decoder, input: Uint8Array, tally: FuzzTally): string {
   const allowed = (decoder.allocationBytes ?? allocationBytesBase) + allocationTimesInput * input.length;
   let least = Number.POSITIVE_INFINITY;
   let outcome = "";
-  for (let left = triesMax; left > 0 && least > allowed; left--) {
-    // Garbage from the previous try would mask this try's allocation if it were collected meanwhile.
-    if (left < triesMax) collectGarbage();
+  for (let tries = 0; tries < allocationTriesMax && least > allowed; tries++) {
+    // Once, so that the later tries run without a collection, and without its effects on compiled code.
+    if (tries === 1) collectGarbage();
     const before = usedMemory();
     outcome = decodeOnce(decoder, input);
-    least = Math.min(least, Math.max(0, usedMemory() - before));
+    const growth = usedMemory() - before;
+    if (growth >= 0) least = Math.min(least, growth);
   }
+  if (least === Number.POSITIVE_INFINITY) return outcome;
   tally.measured += 1;
   if (least > tally.allocatedMax) tally.allocatedMax = least;
   if (least <= allowed) return outcome;
