@@ -1880,7 +1880,7 @@ type RegisterCall = {
   readonly got: boolean | undefined;
 };
 
-type Release = "0.1" | "0.2" | "0.3" | "0.4";
+type Release = "0.1" | "0.2" | "0.3" | "0.4" | "0.5";
 
 interface RemoteEnd {
   readonly host: string;

@@ -37,7 +37,7 @@ spec:
                     matchLabels: { statefulset.kubernetes.io/pod-name: quorumlog-0 }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.5.0
+              image: registry.example/quorumlog:0.6.0-dev
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]
@@ -82,7 +82,7 @@ spec:
                     matchLabels: { statefulset.kubernetes.io/pod-name: metadata-0 }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.5.0
+              image: registry.example/quorumlog:0.6.0-dev
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]
@@ -121,7 +121,7 @@ spec:
             { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.5.0
+              image: registry.example/quorumlog:0.6.0-dev
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]
@@ -172,7 +172,7 @@ spec:
                     matchLabels: { statefulset.kubernetes.io/pod-name: broker-0 }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.5.0
+              image: registry.example/quorumlog:0.6.0-dev
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]

@@ -47,7 +47,7 @@ spec:
             matchLabels: { app: quorumlog-name-server }
       containers:
         - name: name-server
-          image: registry.example/quorumlog:0.5.0
+          image: registry.example/quorumlog:0.6.0-dev
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
@@ -133,7 +133,7 @@ spec:
             matchLabels: { app: quorumlog-broker }
       containers:
         - name: broker
-          image: registry.example/quorumlog:0.5.0
+          image: registry.example/quorumlog:0.6.0-dev
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
@@ -234,7 +234,7 @@ spec:
             matchLabels: { app: quorumlog-broker-proxy }
       containers:
         - name: broker-proxy
-          image: registry.example/quorumlog:0.5.0
+          image: registry.example/quorumlog:0.6.0-dev
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]

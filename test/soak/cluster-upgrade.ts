@@ -24,6 +24,7 @@ const releases: readonly OldVersion[] = [
   { version: "0.2", commit: "54a7d8e", shownAs: "0.2" },
   { version: "0.3", commit: "5c70247", shownAs: "0.3" },
   { version: "0.4", commit: "5d4b7386", shownAs: "0.4.0+5d4b738" },
+  { version: "0.5", commit: "49744951", shownAs: "0.5.0+4974495" },
 ];
 const versions = releases.map(({ version }) => version).join(", ");
 const sections: readonly Section[] = ["Upgrade", "Roll back", "Upgrade", "Finalize"];

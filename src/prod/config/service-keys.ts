@@ -31,7 +31,7 @@ export function holdRule(releases: readonly Release[]): Rule<Release | ""> {
 
 /** Every server accepts the key, whether or not it stores anything. Release 0.1 had only log nodes. */
 export const holdRules: RulesOf<{ compatibleWith: Release | "" }> = {
-  compatibleWith: holdRule(["0.2", "0.3", "0.4"]),
+  compatibleWith: holdRule(["0.2", "0.3", "0.4", "0.5"]),
 };
 
 /** The port is disabled by default, because the deployment guides run several servers on one machine. */

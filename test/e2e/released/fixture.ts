@@ -3,7 +3,7 @@ import type { Processes } from "#bench/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
 import type { SingleServers } from "../support/servers.ts";
 
-export const releases = ["54a7d8e", "5c70247", "5d4b7386"];
+export const releases = ["54a7d8e", "5c70247", "5d4b7386", "49744951"];
 /** Whether a release has transactions, access keys and SASL. */
 export const isExtended = (release: string): boolean => release !== "54a7d8e";
 /** Whether a release has `quorumlog backup`. Its fixture then has a plain log too. */

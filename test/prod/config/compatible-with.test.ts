@@ -39,7 +39,7 @@ describe("compatibleWith", () => {
       expect(load("compatibleWith=0.3", variable("")).compatibleWith).to.equal("0.3");
       for (const release of Object.keys(releaseFormats).filter((one) => role === "log" || one !== "0.1"))
         expect(load("compatibleWith=0.3", variable(release)).compatibleWith).to.equal(release);
-      expect(() => load("", variable("3"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0.2, 0.3 or 0.4/);
+      expect(() => load("", variable("3"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0.2, 0.3, 0.4 or 0.5/);
       expect(() => load("compatibleWth=0.3", {})).to.throw(/did you mean.*compatibleWith/i);
       for (const name of [
         "QUORUMLOG_COMPATIBLEWITH",
@@ -55,7 +55,7 @@ describe("compatibleWith", () => {
 
   it("is accepted by the servers that store nothing", () => {
     for (const load of [loadProxySettings, loadNameServerSettings, loadGrpcProxySettings])
-      for (const release of ["0.3", "0.4"])
+      for (const release of ["0.3", "0.4", "0.5"])
         expect(load(file(`compatibleWith=${release}`), {}).warnings).to.deep.equal([]);
   });
 
