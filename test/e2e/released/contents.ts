@@ -53,6 +53,14 @@ export const transactionStates = ["committed", "rolled-back", "discarded", "unde
 /** From 5d4b7386. The entries of a plain log, which fill several small segments. */
 export const logEntries = numbered("entry", 300).map((entry) => entry.padEnd(2_000, "."));
 
+/** From 0.5. Commits of two events each, which alternate between two streams and fill several small segments. */
+export const commits = numbered("commit", 300).map((id, at) => ({
+  id,
+  stream: `account-${at % 2}`,
+  version: 2 * (Math.floor(at / 2) + 1),
+  events: [{ amount: at }, { note: id.padEnd(2_000, ".") }],
+}));
+
 /** Commands before the program's snapshot, enough to fill several small segments, and commands after it. */
 export const commands = { before: 300, after: 10, counters: 7 };
 

@@ -9,13 +9,20 @@ export const isExtended = (release: string): boolean => release !== "54a7d8e";
 /** Whether a release has `quorumlog backup`. Its fixture then has a plain log too. */
 export const hasBackups = (release: string): boolean =>
   releases.indexOf(release) >= releases.indexOf("5d4b7386");
+/** Whether a release has `EventClient`. Its fixture then has a log of events too. */
+export const hasEvents = (release: string): boolean =>
+  releases.indexOf(release) > releases.indexOf("5d4b7386");
 
 export const fixtureFileOf = (release: string, part: "directories" | "backups"): string =>
   path.join(projectRoot, `test/golden/released-${release}/${part}.json.gz`);
 
+const groups = ["metadata", "broker", "program", "log", "events"] as const;
+type Group = (typeof groups)[number];
+export type BackupName = Group | "streams";
+
 /** The data directories of the Raft groups. Each has a backup of the same name, and so has `streams`. */
-export const groups = ["metadata", "broker", "program", "log"] as const;
-export type BackupName = (typeof groups)[number] | "streams";
+export const groupsOf = (release: string): Group[] =>
+  groups.filter((name) => name !== "events" || hasEvents(release));
 
 /** Backs up a service to `backups/NAME`, with the build of `processes`. @returns the summary. */
 export async function backUp({ processes, namespace }: SingleServers, name: BackupName) {
@@ -61,10 +68,12 @@ export const ports = {
   programHttp: 11_817,
   log: 11_818,
   logHttp: 11_819,
+  events: 11_820,
+  eventsHttp: 11_821,
 };
 
 /** For `loadConfig`. */
-export function nodeFlags(root: string, name: "program" | "log"): Record<string, string> {
+export function nodeFlags(root: string, name: "program" | "log" | "events"): Record<string, string> {
   return {
     dLegerSelfId: "n0",
     dLegerPeers: `n0-127.0.0.1:${ports[name]}`,

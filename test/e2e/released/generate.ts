@@ -4,6 +4,7 @@
  *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT RELEASE
  */
 
+import assert from "node:assert";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
@@ -25,8 +26,9 @@ import {
   type BackupName,
   backUp,
   fixtureFileOf,
-  groups,
+  groupsOf,
   hasBackups,
+  hasEvents,
   isExtended,
   nodeFlags,
   ports,
@@ -36,8 +38,8 @@ const release = process.argv[3];
 if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE");
 const checkout = path.resolve(process.argv[2]);
 const released = (file: string) => import(pathToFileURL(path.join(checkout, "dist/prod", file)).href);
-const { LedgerClient, LogClient, StreamClient } = await released("index.js");
-const { loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");
+const { EventClient, LedgerClient, LogClient, StreamClient } = await released("index.js");
+const { EventStore, loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
 const processes = new Processes(root, checkout);
 const servers = await singleServers(processes, ports, accessSettings(processes, release));
@@ -230,6 +232,22 @@ async function writeLog(): Promise<void> {
   await server.stop();
 }
 
+async function writeEvents(): Promise<void> {
+  const flags = nodeFlags(root, "events");
+  const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("warn", 2), {
+    application: () => new EventStore(),
+  });
+  await server.start();
+  const client = new EventClient({ peers: flags["dLegerPeers"] });
+  for (const { id, stream, version, events } of contents.commits)
+    await client.append(stream, events, { id, expectedVersion: version - events.length });
+  // A conflict is an entry of the log, which must remain without effect.
+  await assert.rejects(client.append("account-0", ["refused"], { expectedVersion: 0 }), { code: "conflict" });
+  await writeBackup("events");
+  await client.close();
+  await server.stop();
+}
+
 try {
   await servers.metadata.start();
   await writeZnodes();
@@ -239,12 +257,13 @@ try {
   await servers.metadata.stop("SIGTERM");
   await writeMessages();
   await writeProgram();
+  if (hasEvents(release)) await writeEvents();
   fs.mkdirSync(path.dirname(fixtureFileOf(release, "directories")), { recursive: true });
   if (hasBackups(release)) {
     await writeLog();
     fs.writeFileSync(fixtureFileOf(release, "backups"), pack(root, ["backups"]));
   }
-  fs.writeFileSync(fixtureFileOf(release, "directories"), pack(root, [...groups, "bookie"]));
+  fs.writeFileSync(fixtureFileOf(release, "directories"), pack(root, [...groupsOf(release), "bookie"]));
 } finally {
   await servers.processes.stop();
   fs.rmSync(root, { recursive: true, force: true });

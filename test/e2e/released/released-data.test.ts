@@ -10,8 +10,8 @@ import { startAll } from "#bench/servers/server";
 import { requests } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import { RemotingClient } from "#prod/broker/remoting-client";
-import { LedgerClient, LogClient, StreamClient } from "#prod/index";
-import { loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-exports";
+import { EventClient, LedgerClient, LogClient, StreamClient } from "#prod/index";
+import { EventStore, loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-exports";
 import { projectRoot } from "../../support/sources.ts";
 import { type SingleServers, singleServers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
@@ -22,8 +22,9 @@ import {
   adminKeys,
   backUp,
   fixtureFileOf,
-  groups,
+  groupsOf,
   hasBackups,
+  hasEvents,
   isExtended,
   nodeFlags,
   ports,
@@ -46,13 +47,14 @@ for (const release of releases)
     });
 
 /** Verifies and restores every backup, and starts the metadata server and the bookie, which were empty. */
-async function restoreAll({ processes, metadata, bookie, format, zkServers }: SingleServers): Promise<void> {
+async function restoreAll(servers: SingleServers, release: string): Promise<void> {
+  const { processes, metadata, bookie, format, zkServers } = servers;
   const restore = async (name: string, ...target: string[]) => {
     const backup = processes.path("backups", name);
     expect(await processes.run("quorumlog", "backup", "--verify", backup)).to.contain("is intact");
     await processes.run("quorumlog", "restore", "--from", backup, ...target, "--timeout", "60s");
   };
-  for (const name of groups) await restore(name, "--data", processes.path(name));
+  for (const name of groupsOf(release)) await restore(name, "--data", processes.path(name));
   await metadata.start();
   await format();
   await bookie.start();
@@ -71,7 +73,7 @@ function testRelease(release: string, part: "directories" | "backups"): void {
     unpack(packed, root);
     const processes = new Processes(root, projectRoot);
     servers = await singleServers(processes, ports, accessSettings(processes, release));
-    if (part === "backups") await restoreAll(servers);
+    if (part === "backups") await restoreAll(servers, release);
     else await servers.metadata.start().then(() => servers.bookie.start());
     await startAll([servers.proxy, servers.nameServer, servers.broker]);
   });
@@ -272,10 +274,40 @@ function testRelease(release: string, part: "directories" | "backups"): void {
     expect(entries).to.deep.equal([...contents.logEntries, "new"]);
   });
 
+  if (hasEvents(release))
+    it("have every commit of an event log, with its id and its stream's version", async () => {
+      const flags = nodeFlags(root, "events");
+      const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("silent", 2), {
+        application: () => new EventStore(),
+      });
+      const client = new EventClient({ peers: flags["dLegerPeers"] });
+      closing.push(
+        () => client.close(),
+        () => server.stop(),
+      );
+      await server.start();
+      const collect = async (commits) => {
+        const found = [];
+        for await (const { stream, version, events } of commits) found.push({ stream, version, events });
+        return found;
+      };
+      const written = contents.commits.map(({ stream, version, events }) => ({ stream, version, events }));
+      const [{ id, stream, version }] = contents.commits;
+      const ofStream = written.filter((commit) => commit.stream === stream);
+      const lastVersion = ofStream.at(-1).version;
+      expect(await client.append(stream, ["repeated"], { id, expectedVersion: 0 })).to.include({ version });
+      expect(await collect(client.tail({ follow: false }))).to.deep.equal(written);
+      expect(await collect(client.read(stream))).to.deep.equal(ofStream);
+      expect(await client.append(stream, ["new"], { expectedVersion: lastVersion })).to.include({
+        version: lastVersion + 1,
+      });
+    });
+
   if (part === "directories")
     it("can be backed up incrementally, to the backups that the release took", async () => {
       unpack(fs.readFileSync(fixtureFileOf(release, "backups")), root);
-      for (const name of groups) expect(await backUp(servers, name), name).to.include({ generation: 2 });
+      for (const name of groupsOf(release))
+        expect(await backUp(servers, name), name).to.include({ generation: 2 });
       const streams = await backUp(servers, "streams");
       expect(streams).to.include({ generation: 3 });
       expect(streams.copiedBytes).to.be.below(streams.bytes);
