@@ -13,8 +13,8 @@ import { LabelledCounts } from "../../metrics/counters.ts";
 import type { Contained } from "../../wire/contained-log.ts";
 import { callerFields, needsOfCall } from "../access/grpc-access.ts";
 import { codes, faultOf, refusal, type Status } from "./grpc-status.ts";
-import type { Session } from "./grpc-transactions.ts";
 import { bodyLimitsOf } from "./message-format.ts";
+import type { Session } from "./transaction-check-polls.ts";
 
 type Call = Pick<ServerUnaryCall<unknown, object>, "metadata" | "getPath" | "getPeer">;
 export type Handler = (call: never, done: never) => void;
