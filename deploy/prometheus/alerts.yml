@@ -259,7 +259,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The metadata of {{ $labels.instance }} belongs to another cluster, or was restored.
-          description: Read the reason in /readyz, and see docs/BOOKIES.md. The bookie deletes nothing meanwhile.
+          description: Read the reason in /readyz, and see docs/BOOKIE-RECOVERY.md. The bookie deletes nothing meanwhile.
       - alert: QuorumlogLedgersUnreadable
         expr: max by (job) (quorumlog_bookie_unreadable_ledgers) > 0
         for: 1m
