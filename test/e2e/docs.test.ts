@@ -70,6 +70,7 @@ const runElsewhere = [
   "docs/LOCKS.md", // test/e2e/locks-page.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts
   "docs/SIMULATE.md", // test/simulate/tutorial.test.ts
+  "docs/SIMULATE-CI.md", // test/simulate/tutorial.test.ts
   "docs/SIMULATE-DATABASES.md", // the tests of each database in test/simulate
   "docs/TUTORIAL.md", // test/simulate/tutorial.test.ts
   "docs/TUTORIAL-POSTGRES.md", // test/databases/postgres-tutorial.test.ts

@@ -76,7 +76,8 @@ describe("the tutorial", () => {
       "notes.sim.js": `export default ${options};`,
     };
     for (const [name, text] of Object.entries(files)) fs.writeFileSync(path.join(project, name), text);
-    const commands = blocks("docs/SIMULATE.md", "sh")
+    const commands = ["docs/SIMULATE.md", "docs/SIMULATE-CI.md"]
+      .flatMap((page) => blocks(page, "sh"))
       .join("")
       .replaceAll("npx quorumlog", "node_modules/quorumlog/dist/cli/quorumlog.js")
       .replace("1..500 --jobs 4", "1..2 --jobs 1")
