@@ -4,12 +4,15 @@ import { round } from "#bench/support/figures";
 import { cpuSecondsOf, memoryOf } from "#bench/support/process-stats";
 import { isAllWell, lackingLedgers, secondsUntil } from "./nodes/bookie-status.ts";
 import { forEach, type LedgerCluster, onLedgerCluster, verifyAll } from "./nodes/on-ledger-cluster.ts";
+import { memorySettleSeconds } from "./support/idle-memory.ts";
 import type { Progress } from "./support/progress.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 
 const sizesLong = [10_000, 100_000];
 const sizeShort = 500;
 const lostAfterSeconds = 5;
+/** Memory is measured at the end of this time, and a collection takes a few seconds to release it. */
+const idleSecondsLong = memorySettleSeconds + 15;
 const pulsar = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
 
 /** Figures by the title of their row. */
@@ -73,7 +76,12 @@ async function measure(
   await joined.kill();
   await secondsUntil(progress, "a bookie to leave", async () => (await lackingLedgers(watched)) !== 0);
   const recheck = await secondsUntil(progress, "the next audit", () => isAllWell([watched]));
-  const idle = await measureIdle(progress, metadata, [watched, third, wiped, lost], short ? 2 : 60);
+  const idle = await measureIdle(
+    progress,
+    metadata,
+    [watched, third, wiped, lost],
+    short ? 2 : idleSecondsLong,
+  );
   await lost.kill();
   const notice = await secondsUntil(progress, "noticing", async () => (await lackingLedgers(watched)) !== 0);
   const repair =

@@ -3,17 +3,14 @@ import { startStreamCluster } from "#bench/servers/stream-cluster";
 import { StreamClient } from "#prod/stream/stream-client";
 import { withProcesses } from "./nodes/on-cluster.ts";
 import { type IdleUsage, lostAfterSeconds, type StreamsReport, StreamsRun } from "./nodes/streams-run.ts";
+import { memorySettleSeconds } from "./support/idle-memory.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 
 /** The limit for a proxy with up to 10,000 open, idle streams. */
 const residentMiBMax = 300;
 const sizesLong = [1_000, 10_000];
 const sizeShort = 100;
-/**
- * V8 collects the garbage of an idle process up to 110 s after its last full collection. Until then, the
- * resident memory depends on when that collection happened, by a factor of two.
- */
-const idleLong = { settleSeconds: 110, idleSeconds: 15 };
+const idleLong = { settleSeconds: memorySettleSeconds, idleSeconds: 15 };
 const idleShort = { settleSeconds: 2, idleSeconds: 2 };
 
 export const soak: Soak = {
