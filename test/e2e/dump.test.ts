@@ -50,15 +50,15 @@ describe("e2e: quorumlog dump", function () {
 
     const segment = `${kept.data}/${before.find((name) => name.includes("segment-0000000000"))?.split(" ")[0]}`;
     const bytes = fs.readFileSync(segment);
-    const damaged = placed.indexes[7] ?? 0;
+    const corrupt = placed.indexes[7] ?? 0;
     bytes.write("E", bytes.indexOf("entry 7"));
     fs.writeFileSync(segment, bytes);
     const { code, stdout, stderr } = await dump();
     expect([code, stdout.toString().trim().split("\n").length]).to.deep.equal([78, 7]);
     expect(stderr).to.match(
-      new RegExp(`records? ${damaged}.*; the log continues to \\d+: use --from to read past`),
+      new RegExp(`records? ${corrupt}.*; the log continues to \\d+: use --from to read past`),
     );
-    const behind = await dump("--from", String(damaged + 1));
+    const behind = await dump("--from", String(corrupt + 1));
     expect(behind.stdout.toString().trim().split("\n")).to.have.length(32);
   });
 

@@ -82,15 +82,15 @@ describe("e2e: recovery of a corrupt log", function () {
     const bytes = fs.readFileSync(segment);
     bytes.write("E", bytes.indexOf("entry 7"));
     fs.writeFileSync(segment, bytes);
-    const damaged = indexes[7] ?? 0;
+    const corrupt = indexes[7] ?? 0;
     const recover = (...args: string[]): Promise<Run> =>
       quorumlog(["recover", "--data", node.data, "--yes", ...args]);
     const refused = await recover();
     expect(refused.code).to.equal(78);
-    expect(refused.stderr).to.contain(`entries ${damaged} to ${damaged} cannot be read`);
-    expect(refused.stderr).to.contain(`--until ${damaged - 1}`);
-    expect((await recover("--until", String(damaged))).code).to.equal(64);
-    const recovered = await recover("--until", String(damaged - 1));
+    expect(refused.stderr).to.contain(`entries ${corrupt} to ${corrupt} cannot be read`);
+    expect(refused.stderr).to.contain(`--until ${corrupt - 1}`);
+    expect((await recover("--until", String(corrupt))).code).to.equal(64);
+    const recovered = await recover("--until", String(corrupt - 1));
     expect(recovered.code, recovered.stderr).to.equal(0);
     expect((await entriesIn(node.data)).map(({ index }) => index)).to.deep.equal(indexes.slice(0, 7));
 

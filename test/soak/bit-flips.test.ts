@@ -15,27 +15,27 @@ describe("bit flips, the short form of the soak @slow", () => {
     expect([...tally.byRegion.keys()]).to.have.members(regions);
     const only = (region: Region): string[] => [...(tally.byRegion.get(region)?.keys() ?? [])];
     for (const region of ["batch header", "record header", "body"] as const)
-      expect(only(region), region).to.deep.equal(["damaged"]);
+      expect(only(region), region).to.deep.equal(["corrupt"]);
     for (const region of ["segment header", "padding"] as const)
       expect(only(region), region).to.deep.equal(["harmless"]);
     expect(only("unproven batch")).to.deep.equal(["torn"]);
     expect(only("behind")).to.deep.equal(["cleared"]);
-    expect(tally.mended).to.equal(tally.count("damaged"));
+    expect(tally.mended).to.equal(tally.count("corrupt"));
   });
 
   it("and truncations never return an unwritten entry, and lose none unless the directory is refused", () => {
     const cut = new ChangeTally();
     for (const _ of everyTruncation(last, shortSettings, cut));
-    const damaged = new ChangeTally();
-    for (const _ of everyTruncation(rolled, shortSettings, damaged));
-    expect([...cut.failures, ...damaged.failures]).to.deep.equal([]);
+    const corrupt = new ChangeTally();
+    for (const _ of everyTruncation(rolled, shortSettings, corrupt));
+    expect([...cut.failures, ...corrupt.failures]).to.deep.equal([]);
     expect(cut.count("torn")).to.equal(0);
     expect(cut.count("refused")).to.be.greaterThan(30);
     expect(cut.count("harmless", "behind")).to.be.greaterThan(5);
-    expect(damaged.count("refused")).to.equal(0);
-    expect(damaged.count("damaged")).to.be.greaterThan(30);
-    expect(damaged.count("torn")).to.equal(0);
-    expect(damaged.mended).to.equal(damaged.count("damaged"));
+    expect(corrupt.count("refused")).to.equal(0);
+    expect(corrupt.count("corrupt")).to.be.greaterThan(30);
+    expect(corrupt.count("torn")).to.equal(0);
+    expect(corrupt.mended).to.equal(corrupt.count("corrupt"));
   });
 
   it("in a recycled segment have the same outcomes, whatever follows the end of the log", () => {
@@ -47,10 +47,10 @@ describe("bit flips, the short form of the soak @slow", () => {
     expect([...flips.failures, ...cut.failures]).to.deep.equal([]);
     const only = (region: Region): string[] => [...(flips.byRegion.get(region)?.keys() ?? [])];
     for (const region of ["batch header", "record header", "body"] as const)
-      expect(only(region), region).to.deep.equal(["damaged"]);
+      expect(only(region), region).to.deep.equal(["corrupt"]);
     expect(only("unproven batch")).to.deep.equal(["torn"]);
     expect(only("behind")).to.deep.equal(["harmless"]);
-    expect(flips.mended).to.equal(flips.count("damaged"));
+    expect(flips.mended).to.equal(flips.count("corrupt"));
     expect(cut.count("torn")).to.equal(0);
     expect(cut.count("refused")).to.be.greaterThan(10);
     expect(cut.count("harmless", "behind")).to.be.greaterThan(2);

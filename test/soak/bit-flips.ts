@@ -75,12 +75,12 @@ function resultOf(parts: readonly Part[]): SoakResult {
 
 function notes(parts: readonly Part[]): string[] {
   const mended = parts.map(
-    ({ name, tally }) => `${count(tally.mended)} of ${count(tally.count("damaged"))} ${name}`,
+    ({ name, tally }) => `${count(tally.mended)} of ${count(tally.count("corrupt"))} ${name}`,
   );
   const lost = parts.map(({ name, tally }) => `${count(tally.lostProven)} ${name}`);
   return [
     "harmless: all entries intact. cleared: all entries intact, trailing bytes truncated. torn: entries not known to be synced were truncated.",
-    "damaged: corruption reported and reads rejected, other entries intact. A truncation is attributed to its first missing byte.",
+    "corrupt: corruption reported and reads rejected, other entries intact. A truncation is attributed to its first missing byte.",
     `Corruption repaired from a peer's copies, and intact after another crash: ${mended.join("; ")}.`,
     `Synced entries lost together with their sync marker, which looks like a torn tail: ${lost.join("; ")}.`,
   ];

@@ -125,7 +125,7 @@ export class ModelledLog {
     this.log = new TestLog(disk, this.options);
     this.syncedSeen = 0;
     const { recovered } = this.log;
-    expect(recovered.damage, "a crash alone damages nothing").to.deep.equal([]);
+    expect(recovered.corruptIndexes, "a crash alone corrupts nothing").to.deep.equal([]);
     const got = this.log.readAll();
     expect(got.length - 1).to.equal(recovered.end.index);
     expect(recovered.end.index, "everything reported synced is there").to.be.at.least(durable);

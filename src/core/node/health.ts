@@ -98,7 +98,7 @@ export class Health {
    * @param hasConfiguration whether the log contains a configuration entry.
    */
   begin(
-    { damage: corruptIndexes, meta }: Pick<Recovered, "damage" | "meta">,
+    { corruptIndexes, meta }: Pick<Recovered, "corruptIndexes" | "meta">,
     hasConfiguration = false,
   ): void {
     this.reads.clear();

@@ -25,14 +25,7 @@ import type { Operation, StoreEvents, WriteOperation } from "./store-types.ts";
 import { SyncedEnds } from "./synced-ends.ts";
 import { replaceLog, startAfterTrim, trimLog } from "./trim.ts";
 
-export type {
-  CorruptIndexes as Damage,
-  CorruptRangeEnds as HoleEnds,
-  Identity,
-  Meta,
-  StoreEvents,
-  StoreOptions,
-};
+export type { CorruptRangeEnds as HoleEnds, Identity, Meta, StoreEvents, StoreOptions };
 
 /** The maximum length of the writer's queue. Consecutive appends count as one operation. */
 const operationsMax = 16_384;

@@ -34,7 +34,7 @@ export async function withIntactLog<T>(
   for (let attempt = 1; ; attempt++) {
     const log = select(await openToRead(from, "running"));
     try {
-      const [corruptRange] = log.recovered.damage;
+      const [corruptRange] = log.recovered.corruptIndexes;
       if (corruptRange !== undefined) {
         const text = `entries ${corruptRange.first} to ${corruptRange.last} cannot be read: back up another node`;
         throw new LogError("damaged", text, { retry: "never" });

@@ -54,7 +54,7 @@ export function withoutLostRecords(log: ReadableLog): ReadableLog {
   const start = corrupt.at(-1)?.after;
   const irrelevant = [...store.backfill.lost, indexRange(0, log.startIndex)];
   if (start === undefined || subtract<IndexRange["after"]>(corrupt, irrelevant).length > 0) return log;
-  return { ...log, recovered: { ...recovered, start, damage: [] } };
+  return { ...log, recovered: { ...recovered, start, corruptIndexes: [] } };
 }
 
 /**

@@ -37,8 +37,8 @@ export function recoverableLogOf({
   identity,
   recovered,
 }: Pick<ReadableLog, "identity" | "recovered">): RecoverableLog {
-  const { start, end, damage, meta, terms } = recovered;
-  const [corruptRange] = damage;
+  const { start, end, corruptIndexes, meta, terms } = recovered;
+  const [corruptRange] = corruptIndexes;
   const { divergedAt = Number.POSITIVE_INFINITY } = meta;
   const last = Math.min(end.index, (corruptRange?.first ?? Number.POSITIVE_INFINITY) - 1, divergedAt - 1);
   const unread =

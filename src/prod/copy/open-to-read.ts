@@ -26,7 +26,7 @@ export const readAttemptsMax = 4;
 export interface ReadableLog {
   readonly location: LogLocation;
   readonly identity: Identity;
-  /** Its `start` and `damage` take the backfill files into account. */
+  /** Its `start` and `corruptIndexes` take the backfill files into account. */
   readonly recovered: Recovered;
   /** The index before the group's first entry, as far as entries in the segments have moved it. */
   readonly startIndex: number;
@@ -47,7 +47,8 @@ export async function openToRead(directory: string, use: "running" | "stopped"):
     let log: ReadableLog | undefined;
     try {
       log = await openOnce(directory, use);
-      if (!log.isRunning || log.recovered.damage.length === 0 || attempt === readAttemptsMax) return log;
+      if (!log.isRunning || log.recovered.corruptIndexes.length === 0 || attempt === readAttemptsMax)
+        return log;
       await log.close();
     } catch (error) {
       // A node that trims its log may delete files while we read.
@@ -105,13 +106,13 @@ async function openOnce(directory: string, use: "running" | "stopped"): Promise<
 }
 
 function withBackfill(recovered: Recovered, { backfill, contiguousStart }: LogStore): Recovered {
-  const { start, damage, terms } = recovered;
-  const corrupt = damage.map(({ first, last }) => indexRange(first, last));
+  const { start, corruptIndexes, terms } = recovered;
+  const corrupt = corruptIndexes.map(({ first, last }) => indexRange(first, last));
   return {
     ...recovered,
     start: contiguousStart,
     terms: [{ firstIndex: start.index, term: start.term }, ...terms],
-    damage: subtract(corrupt, backfill.ranges).map(firstAndLast),
+    corruptIndexes: subtract(corrupt, backfill.ranges).map(firstAndLast),
   };
 }
 

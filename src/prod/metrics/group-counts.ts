@@ -7,7 +7,7 @@ export class GroupCounts {
   readonly roleChanges: LabelledCounts = new LabelledCounts();
   readonly refusals: LabelledCounts = new LabelledCounts();
   readonly diskFaults: LabelledCounts = new LabelledCounts();
-  readonly damage: LabelledCounts = new LabelledCounts();
+  readonly corruptRecords: LabelledCounts = new LabelledCounts();
   readonly peers: LabelledCounts = new LabelledCounts();
   readonly clients: LabelledCounts = new LabelledCounts();
   readonly transfers: LabelledCounts = new LabelledCounts();
@@ -57,7 +57,7 @@ export function countRare(counts: GroupCounts, event: RareEvent): void {
       counts.diskFaults.add(event.code);
       break;
     case "damage":
-      counts.damage.add(event.change, event.to - event.from + 1);
+      counts.corruptRecords.add(event.change, event.to - event.from + 1);
       break;
     case "peer":
       counts.peers.add(event.change);

@@ -65,7 +65,7 @@ const labelledCounters: readonly (readonly [...Row<GroupCounts, LabelledCounts>,
   ["quorumlog_snapshots_total", "snapshots", "change"],
   ["quorumlog_refusals_total", "refusals", "code"],
   ["quorumlog_disk_faults_total", "diskFaults", "code"],
-  ["quorumlog_damaged_records_total", "damage", "change"],
+  ["quorumlog_damaged_records_total", "corruptRecords", "change"],
 ];
 
 export interface MetricsSources extends ProcessSources {

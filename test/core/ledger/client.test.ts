@@ -286,15 +286,15 @@ describe("reading a ledger that is open", () => {
     const writer = cluster.create(client);
     cluster.append(writer, "e0");
     cluster.call((done) => writer.close(done));
-    const damage = (at: number) => {
+    const corruptCopy = (at: number) => {
       const body = cluster.bookies[at]?.ledgers.get(writer.ledgerId)?.entries.get(0);
       if (body !== undefined) body[body.length - 1] = 0;
     };
-    damage(0);
-    damage(1);
+    corruptCopy(0);
+    corruptCopy(1);
     const reader = cluster.open(client, writer.ledgerId);
     expect(cluster.texts(client, reader)).deep.equal(["e0"]);
-    damage(2);
+    corruptCopy(2);
     expect(faultOf(() => cluster.texts(client, reader))).include({ code: "damaged" });
     const [, ...others] = cluster.stored(writer).fragments[0].bookies;
     for (const id of others) cluster.bookie(id).ledgers.get(writer.ledgerId).entries.delete(0);

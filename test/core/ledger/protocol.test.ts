@@ -82,7 +82,7 @@ describe("bookie protocol", () => {
 
   it("decodes any bytes to a message or fails with malformed-frame", () => {
     const captured: string[] = golden("frames").map(({ frame }: { frame: string }) => frame);
-    const damaged = fc
+    const corrupt = fc
       .tuple(fc.constantFrom(...captured), fc.nat(), fc.integer({ min: 1, max: 255 }), fc.nat())
       .map(([frame, at, flip, end]) => {
         const bytes = fromHex(frame);
@@ -90,7 +90,7 @@ describe("bookie protocol", () => {
         return bytes.subarray(0, bytes.length - (end % 4));
       });
     fc.assert(
-      fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 60 })), (bytes) => {
+      fc.property(fc.oneof(corrupt, fc.uint8Array({ maxLength: 60 })), (bytes) => {
         for (const decode of [decodeRequest, decodeResponse]) {
           const fault = faultOf(() => decode(bytes));
           if (fault !== undefined) expect(fault).instanceOf(LogError).include(malformed);

@@ -31,7 +31,7 @@ export interface FollowerOptions {
 /** Counts of what happened to the follower. */
 export interface Tally {
   /** Truncations that began inside a corrupt range, after its first entry. */
-  cutsThroughDamage: number;
+  cutsThroughCorruption: number;
   mendings: number;
 }
 
@@ -41,7 +41,7 @@ export interface Tally {
  */
 export class FollowerUnderRepair {
   readonly disk: MemoryDisk;
-  readonly tally: Tally = { cutsThroughDamage: 0, mendings: 0 };
+  readonly tally: Tally = { cutsThroughCorruption: 0, mendings: 0 };
   /** The last index of the log when it was opened. */
   readonly openedAt: number;
   /** The highest index that it acknowledged to the leader of each term. */
@@ -177,7 +177,7 @@ export class FollowerUnderRepair {
     else if (effect.type === "truncate") {
       const { from } = effect;
       if (store.corruptIndexes().some(({ first, last }) => first < from && from <= last))
-        this.tally.cutsThroughDamage += 1;
+        this.tally.cutsThroughCorruption += 1;
       store.truncate(from, effect.before);
     } else if (effect.type === "save") store.saveMeta({ ...this.opened.recovered.meta, ...effect.hardState });
     else if (effect.type === "send") this.sent(Number(effect.to.slice(1)), effect.message);
@@ -200,7 +200,7 @@ export class FollowerUnderRepair {
     const leader = this.options.leaderOf(term);
     expect(index, "what is vouched for is synced").to.be.at.most(this.store.durableIndex);
     const first = this.store.corruptIndexes()[0]?.first ?? Number.POSITIVE_INFINITY;
-    expect(index, "what is vouched for lies before all damage").to.be.lessThan(first);
+    expect(index, "what is vouched for lies before all corruption").to.be.lessThan(first);
     expect(this.raft.termAt(index), `what is vouched for is the leader's, ${index}`).to.equal(
       leader?.log[index]?.term,
     );
@@ -299,7 +299,7 @@ export class FollowerUnderRepair {
   toString(): string {
     return JSON.stringify({
       standing: this.standing,
-      damage: this.store.corruptIndexes(),
+      corruptIndexes: this.store.corruptIndexes(),
       applied: this.applied,
       committed: this.committed,
       last: this.raft.view.lastIndex,

@@ -304,7 +304,7 @@ function run(given: Case): World | undefined {
 
 describe("a follower that is repaired while leaders truncate its log", () => {
   it("acknowledges, applies and finally holds exactly its leader's entries @slow", () => {
-    let cutsThroughDamage = 0;
+    let cutsThroughCorruption = 0;
     let mendings = 0;
     let torn = 0;
     fc.assert(
@@ -315,13 +315,13 @@ describe("a follower that is repaired while leaders truncate its log", () => {
           return;
         }
         const { tally } = world.follower;
-        cutsThroughDamage += tally.cutsThroughDamage;
+        cutsThroughCorruption += tally.cutsThroughCorruption;
         mendings += tally.mendings;
       }),
       { numRuns: runs },
     );
-    expect(torn, "logs whose end went with the damage").to.be.lessThan(runs / 2);
-    expect(cutsThroughDamage).to.be.greaterThan(8);
+    expect(torn, "logs whose end went with the corruption").to.be.lessThan(runs / 2);
+    expect(cutsThroughCorruption).to.be.greaterThan(8);
     expect(mendings).to.be.greaterThan(100);
   });
 });

@@ -90,7 +90,7 @@ describe("a follower whose log has a corrupt range", () => {
         raft.step({ type: "participation", now: 1, participation: "none", intactTo: first - 1 }, []);
         raft.step({ type: "start", now: 1 }, []);
         let prev = leaders.length - 2;
-        let damagedTo = last;
+        let corruptTo = last;
         /** The node's true log, including the entries that the corruption hides. */
         let own = follower.slice();
         const alike = (): number => {
@@ -102,11 +102,11 @@ describe("a follower whose log has a corrupt range", () => {
           expect(turn, "the leader finds where the logs agree").to.be.lessThan(100);
           // A peer has copies of the remaining corrupt range, or of its prefix. They are the node's true
           // entries.
-          for (const { count } of mendings.filter((mending) => mending.turn === turn && first <= damagedTo)) {
-            const records = own.slice(first, Math.min(first + count, damagedTo + 1));
+          for (const { count } of mendings.filter((mending) => mending.turn === turn && first <= corruptTo)) {
+            const records = own.slice(first, Math.min(first + count, corruptTo + 1));
             raft.step({ type: "learned", now: 2, records }, []);
             first += records.length;
-            const intactTo = first <= damagedTo ? first - 1 : Number.POSITIVE_INFINITY;
+            const intactTo = first <= corruptTo ? first - 1 : Number.POSITIVE_INFINITY;
             raft.step({ type: "participation", now: 2, participation: "none", intactTo }, []);
           }
           const out: Parameters<Raft["step"]>[1] = [];
@@ -116,12 +116,13 @@ describe("a follower whose log has a corrupt range", () => {
             if (effect.type === "append") own.push(...effect.entries);
             if (effect.type !== "truncate") continue;
             expect(effect.from, "what the leader holds is not cut").to.be.at.least(common);
-            const through = first < effect.from && effect.from <= damagedTo;
+            const through = first < effect.from && effect.from <= corruptTo;
             if (!through) expect(alike(), "nothing but the leader's is left").to.be.at.least(effect.from);
-            if (through) expect(alike(), "what is before the damage is the leader's").to.be.at.least(first);
+            if (through)
+              expect(alike(), "what is before the corruption is the leader's").to.be.at.least(first);
             // The rest of the corrupt range is filled with records that chain into the leader's entry there.
             own = through ? leaders.slice(0, effect.from) : own.slice(0, effect.from);
-            damagedTo = Math.min(damagedTo, effect.from - 1);
+            corruptTo = Math.min(corruptTo, effect.from - 1);
           }
           expect(out.some(({ type }) => type === "diverged")).to.equal(false);
           raft.step({ type: "synced", now: 2, index: raft.view.lastIndex }, out);
@@ -133,7 +134,7 @@ describe("a follower whose log has a corrupt range", () => {
           if (answer === undefined) throw new Error("every message is answered once it is durable");
           if (answer.accepted) {
             expect(answer.matchIndex, "only what the leader holds is vouched for").to.be.lessThan(alike());
-            if (first <= damagedTo) expect(answer.matchIndex).to.be.lessThan(first);
+            if (first <= corruptTo) expect(answer.matchIndex).to.be.lessThan(first);
             // The leader continues after the entries that were checked, because the conflict may lie far
             // after the range.
             prev += message.entries.length;

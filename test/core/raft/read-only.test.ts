@@ -135,10 +135,10 @@ describe("a writable voter, asked by a read-only one", () => {
     hearing.receive(2, heartbeatOf(3));
     hearing.receive(1, asked);
     expect(hearing.sent("pre-vote-result")[0]).to.not.have.property("veto");
-    const damaged = new Machine({ term: 3, log: [1, 3] });
-    damaged.step({ type: "participation", now: damaged.now, participation: "none" });
-    damaged.receive(1, asked);
-    expect(damaged.sent("pre-vote-result")[0]).to.not.have.property("veto");
+    const corrupt = new Machine({ term: 3, log: [1, 3] });
+    corrupt.step({ type: "participation", now: corrupt.now, participation: "none" });
+    corrupt.receive(1, asked);
+    expect(corrupt.sent("pre-vote-result")[0]).to.not.have.property("veto");
   });
 });
 

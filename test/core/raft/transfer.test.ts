@@ -53,9 +53,9 @@ describe("a leader that accepts no entries", () => {
     const leader = network.elect();
     network.propose(leader, "a", "b", "c");
     network.advance(500_000);
-    const [damaged, sound] = network.members.filter((member) => member !== leader);
-    if (damaged === undefined || sound === undefined) throw new Error("there are three members");
-    network.step(damaged, { type: "participation", now: network.now, participation: "none", intactTo: 1 });
+    const [corrupt, sound] = network.members.filter((member) => member !== leader);
+    if (corrupt === undefined || sound === undefined) throw new Error("there are three members");
+    network.step(corrupt, { type: "participation", now: network.now, participation: "none", intactTo: 1 });
     network.advance(500_000);
     network.step(leader, { type: "intake", now: network.now, intake: "read-only" });
     network.advance(5_000_000);

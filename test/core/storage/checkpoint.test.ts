@@ -54,8 +54,8 @@ function open(disk: MemoryDisk, restored: (readonly Uint8Array[])[] = []): TestL
 
 /** Everything that recovery determines, however much of the log it has read. */
 function found(log: TestLog): unknown {
-  const { identity: who, meta, end, start, terms, tornBytes, damage } = log.recovered;
-  return { who, meta, end, start, terms, tornBytes, damage, entries: log.readAll().map(recordOf) };
+  const { identity: who, meta, end, start, terms, tornBytes, corruptIndexes } = log.recovered;
+  return { who, meta, end, start, terms, tornBytes, corruptIndexes, entries: log.readAll().map(recordOf) };
 }
 
 describe("a checkpoint", () => {
@@ -127,7 +127,7 @@ describe("a checkpoint", () => {
       const plain = harmed.crashed(() => 0);
       const next = open(harmed);
       expect(next.recovered.readFrom).to.deep.equal(emptyLogEnd);
-      expect(next.recovered.damage).to.deep.equal(new TestLog(plain).recovered.damage);
+      expect(next.recovered.corruptIndexes).to.deep.equal(new TestLog(plain).recovered.corruptIndexes);
     }
   });
 
@@ -138,16 +138,16 @@ describe("a checkpoint", () => {
     const rotted = log.disk.crashed(() => 0);
     rotted.flip("g0/segment-0000000001", 4_096 + 64 + 60);
     const next = open(rotted);
-    expect(next.recovered.damage).to.deep.equal([]);
+    expect(next.recovered.corruptIndexes).to.deep.equal([]);
     expect(() => next.readAll())
       .to.throw(LogError)
       .with.property("code", "damaged");
     next.disk.run();
     expect(next.disk.files()).not.to.include("g0/checkpoint");
-    const [range] = next.damagedRanges;
-    expect(open(next.disk.crashed(() => 0)).recovered.damage).to.deep.equal([range]);
+    const [range] = next.corruptRanges;
+    expect(open(next.disk.crashed(() => 0)).recovered.corruptIndexes).to.deep.equal([range]);
     // After the repair, the log can be checkpointed again.
-    if (range === undefined) throw new Error("nothing was damaged");
+    if (range === undefined) throw new Error("nothing was corrupted");
     expect(next.repair(entries.slice(range.first, range.last + 1))).to.equal(true);
     expect(next.readAll().map(recordOf)).to.deep.equal(entries.map(recordOf));
     const reported = checkpoint(next, entries);

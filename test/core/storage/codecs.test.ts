@@ -258,7 +258,7 @@ describe("storage codecs", () => {
       votedFor: "n1",
       peers: [{ node: "n1", incarnation: "00000000000000aa" }],
     });
-    expect(recovered).to.deep.include({ damage: [], tornBytes: 0 });
+    expect(recovered).to.deep.include({ corruptIndexes: [], tornBytes: 0 });
     expect(recovered.terms).to.deep.equal([
       { firstIndex: 0, term: 1 },
       { firstIndex: 2, term: 2 },

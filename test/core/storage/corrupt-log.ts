@@ -72,13 +72,14 @@ export function makeLog(who = identity): Made {
  * @param zerosLost the end of a file may have been lost. If it held only zeros, restoring its length repairs
  * it.
  */
-export function recoverDamaged(disk: MemoryDisk, all: readonly Entry[], zerosLost = false): TestLog {
+export function recoverCorrupt(disk: MemoryDisk, all: readonly Entry[], zerosLost = false): TestLog {
   const log = new TestLog(disk, options);
   const { recovered } = log;
-  expect(recovered.end, "damage is never cut").to.deep.equal(endOfAll(all, emptyLogEnd));
-  const lost = (index: number): boolean => recovered.damage.some((d) => d.first <= index && index <= d.last);
+  expect(recovered.end, "corruption is never truncated").to.deep.equal(endOfAll(all, emptyLogEnd));
+  const lost = (index: number): boolean =>
+    recovered.corruptIndexes.some((d) => d.first <= index && index <= d.last);
   for (const entry of all) {
-    if (lost(entry.index) && zerosLost) expectDamagedOrWhole(log, entry);
+    if (lost(entry.index) && zerosLost) expectCorruptOrWhole(log, entry);
     else if (lost(entry.index)) {
       expect(() => log.read(entry.index, 1))
         .to.throw(LogError)
@@ -89,11 +90,11 @@ export function recoverDamaged(disk: MemoryDisk, all: readonly Entry[], zerosLos
       expect(before.pos).to.equal(entry.pos);
     }
   }
-  expect(log.store.corruptIndexes()).to.deep.equal(recovered.damage);
+  expect(log.store.corruptIndexes()).to.deep.equal(recovered.corruptIndexes);
   return log;
 }
 
-function expectDamagedOrWhole(log: TestLog, entry: Entry): void {
+function expectCorruptOrWhole(log: TestLog, entry: Entry): void {
   let got: string[] = [];
   try {
     got = log.read(entry.index, 1).entries.map(recordOf);
@@ -106,7 +107,7 @@ function expectDamagedOrWhole(log: TestLog, entry: Entry): void {
 
 /** Repairs with a peer's copies, and checks that the log is restored, both now and after a crash. */
 export function mendAll(log: TestLog, all: readonly Entry[]): void {
-  for (const { first, last } of log.recovered.damage) {
+  for (const { first, last } of log.recovered.corruptIndexes) {
     expect(log.repair(all.slice(first, last + 1))).to.equal(true);
   }
   expect(log.store.corruptIndexes()).to.deep.equal([]);
@@ -115,7 +116,7 @@ export function mendAll(log: TestLog, all: readonly Entry[]): void {
     log.disk.crashed(() => 0),
     options,
   );
-  expect(again.recovered.damage).to.deep.equal([]);
+  expect(again.recovered.corruptIndexes).to.deep.equal([]);
   expect(again.recovered.end).to.deep.equal(endOfAll(all, emptyLogEnd));
   expect(again.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
 }

@@ -42,7 +42,7 @@ describe("corruption that a snapshot covers", () => {
       expect(() => log.read(held + 1, 1))
         .to.throw(LogError)
         .with.property("code", "damaged");
-      expect(log.damagedRanges).to.deep.equal([{ first: held + 1, last: 4 }]);
+      expect(log.corruptRanges).to.deep.equal([{ first: held + 1, last: 4 }]);
     }
   });
 
@@ -68,7 +68,7 @@ describe("corruption that a snapshot covers", () => {
           identity,
           () => undefined,
         );
-        expect([recovered.start.index, recovered.end.index, recovered.damage.length]).to.deep.equal(
+        expect([recovered.start.index, recovered.end.index, recovered.corruptIndexes.length]).to.deep.equal(
           leaderTerm === 1 ? [-1, 6, 1] : [end.index, end.index, 0],
         );
       }
@@ -100,7 +100,7 @@ describe("corruption that a snapshot covers", () => {
       identity,
       () => undefined,
     );
-    expect(recovered.damage).to.deep.equal([{ first: 2, last: 4 }]);
+    expect(recovered.corruptIndexes).to.deep.equal([{ first: 2, last: 4 }]);
     expect([recovered.restored.index, recovered.end.index]).to.deep.equal([-1, 6]);
   });
 });

@@ -6,9 +6,9 @@ import { everyChoice } from "#soak/storage/every-choice";
 import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
 import { MemoryDisk } from "#soak/storage/memory-disk";
 
-import { makeLog, mendAll, options, recoverDamaged, segmentsOf, usedBytes } from "./corrupt-log.ts";
+import { makeLog, mendAll, options, recoverCorrupt, segmentsOf, usedBytes } from "./corrupt-log.ts";
 
-describe("damage", () => {
+describe("corruption", () => {
   const made = makeLog();
 
   /** Samples headers densely and bodies sparsely. */
@@ -19,20 +19,20 @@ describe("damage", () => {
   };
 
   it("of any single byte is detected, never mistaken for a torn tail or valid data, and repaired from a peer @slow", () => {
-    let damaged = 0;
+    let corrupt = 0;
     let tried = 0;
     for (const name of segmentsOf(made.disk)) {
       const used = usedBytes(made.disk.content(name));
       for (let offset = 0; offset < used; offset += stride(offset)) {
         const disk = made.disk.crashed(() => 0);
         disk.flip(name, offset, 1 << (offset % 8));
-        const log = recoverDamaged(disk, made.all);
+        const log = recoverCorrupt(disk, made.all);
         tried += 1;
-        if (log.recovered.damage.length > 0) damaged += 1;
+        if (log.recovered.corruptIndexes.length > 0) corrupt += 1;
         mendAll(log, made.all);
       }
     }
-    expect(damaged).to.be.greaterThan(tried / 2);
+    expect(corrupt).to.be.greaterThan(tried / 2);
   });
 
   it("of a record's bytes is always reported, one record for one bad body", () => {
@@ -43,10 +43,10 @@ describe("damage", () => {
       for (let offset = at; offset < at + entry.size; offset++) {
         const disk = made.disk.crashed(() => 0);
         disk.flip(first as string, offset, 0x10);
-        const { damage } = recoverDamaged(disk, made.all).recovered;
-        expect(damage).to.have.length(1);
-        expect(damage[0]?.first).to.equal(entry.index);
-        if (offset >= at + 48) expect(damage[0]?.last).to.equal(entry.index);
+        const { corruptIndexes } = recoverCorrupt(disk, made.all).recovered;
+        expect(corruptIndexes).to.have.length(1);
+        expect(corruptIndexes[0]?.first).to.equal(entry.index);
+        if (offset >= at + 48) expect(corruptIndexes[0]?.last).to.equal(entry.index);
       }
     }
   });
@@ -78,14 +78,14 @@ describe("damage", () => {
           }
         }
         const zerosLost = hurts.some(({ how }) => how === "shorten");
-        mendAll(recoverDamaged(disk, made.all, zerosLost), made.all);
+        mendAll(recoverCorrupt(disk, made.all, zerosLost), made.all);
       }),
       { numRuns: 150 },
     );
   });
 
   it("of the last record is distinguished from a torn tail wherever it ends in its segment, because the sync marker is elsewhere", () => {
-    let damaged = 0;
+    let corrupt = 0;
     for (let length = 2_700; length <= 2_960; length += 16) {
       const disk = new MemoryDisk();
       const log = new TestLog(disk, { ...options, batchBytesMax: 100 });
@@ -97,10 +97,10 @@ describe("damage", () => {
       const last = Buffer.from(recordOf(all[1] as Entry), "hex");
       const name = segmentsOf(disk).find((one) => Buffer.from(disk.content(one)).includes(last)) as string;
       disk.flip(name, Buffer.from(disk.content(name)).indexOf(last) + 60);
-      if (name.endsWith("1")) damaged += 1;
-      expect(recoverDamaged(disk, all).recovered.damage).to.deep.equal([{ first: 1, last: 1 }]);
+      if (name.endsWith("1")) corrupt += 1;
+      expect(recoverCorrupt(disk, all).recovered.corruptIndexes).to.deep.equal([{ first: 1, last: 1 }]);
     }
-    expect(damaged, "some went to the next segment, some did not").to.be.within(1, 16);
+    expect(corrupt, "some went to the next segment, some did not").to.be.within(1, 16);
   });
 
   it("that destroys the whole end of an idle log, sector by sector or entirely, is not a torn tail", () => {
@@ -116,8 +116,8 @@ describe("damage", () => {
       const hurt = disk.crashed(() => 0);
       const content = hurt.content(name as string);
       hurt.putFile(name as string, content.fill(fill, 4_096, 8_192));
-      const again = recoverDamaged(hurt, all);
-      expect(again.recovered.damage).to.deep.equal([{ first: 0, last: 0 }]);
+      const again = recoverCorrupt(hurt, all);
+      expect(again.recovered.corruptIndexes).to.deep.equal([{ first: 0, last: 0 }]);
       mendAll(again, all);
     }
   });
@@ -135,7 +135,7 @@ describe("damage", () => {
       torn.flip(name as string, offset, 0x40);
       const again = new TestLog(torn, options);
       const kept = again.readAll();
-      expect(again.recovered.damage).to.deep.equal([]);
+      expect(again.recovered.corruptIndexes).to.deep.equal([]);
       expect(kept.map(recordOf)).to.deep.equal(all.slice(0, kept.length).map(recordOf));
       if (kept.length < all.length) expect(again.recovered.tornBytes).to.be.greaterThan(0);
       // Truncated records stay truncated, even if their bytes reappear.
@@ -143,7 +143,7 @@ describe("damage", () => {
         again.disk.crashed(() => 0),
         options,
       );
-      expect(third.recovered).to.deep.include({ end: again.recovered.end, tornBytes: 0, damage: [] });
+      expect(third.recovered).to.deep.include({ end: again.recovered.end, tornBytes: 0, corruptIndexes: [] });
     }
   });
 
@@ -156,10 +156,10 @@ describe("damage", () => {
       .to.throw(LogError)
       .with.property("code", "damaged");
     expect(log.store.corruptIndexes()).to.deep.equal([{ first: 0, last: 0 }]);
-    expect(log.damagedRanges).to.deep.equal([{ first: 0, last: 0 }]);
+    expect(log.corruptRanges).to.deep.equal([{ first: 0, last: 0 }]);
     expect(log.read(1, 1).entries.map(recordOf)).to.deep.equal([recordOf(made.all[1] as Entry)]);
     expect(() => log.read(0, 10_000)).to.throw(LogError);
-    expect(log.damagedRanges).to.have.length(1);
+    expect(log.corruptRanges).to.have.length(1);
     expect(log.repair(made.all.slice(0, 1))).to.equal(true);
     expect(log.readAll().map(recordOf)).to.deep.equal(made.all.map(recordOf));
   });
@@ -186,8 +186,8 @@ describe("damage", () => {
     const disk = made.disk.crashed(() => 0);
     const [first] = segmentsOf(disk);
     disk.flip(first as string, 4_096 + 10);
-    const log = recoverDamaged(disk, made.all);
-    const [range] = log.recovered.damage;
+    const log = recoverCorrupt(disk, made.all);
+    const [range] = log.recovered.corruptIndexes;
     expect(range).to.deep.equal({ first: 0, last: 2 });
     expect(log.repair(makeEntries(emptyLogEnd, 1, [40, 60, 0], 9))).to.equal(false);
     expect(log.repair(made.all.slice(0, 2))).to.equal(false);
@@ -204,8 +204,8 @@ describe("damage", () => {
       const content = disk.content(second as string);
       content.fill(0, 4_096, 4_096 + 2_000);
       disk.putFile(second as string, content);
-      const log = recoverDamaged(disk, made.all);
-      const { first, last } = log.recovered.damage[0] ?? { first: -1, last: -1 };
+      const log = recoverCorrupt(disk, made.all);
+      const { first, last } = log.recovered.corruptIndexes[0] ?? { first: -1, last: -1 };
       const cut = first + from - 5;
       expect(cut).to.be.at.most(last);
       const kept = made.all.slice(0, cut);
@@ -215,11 +215,11 @@ describe("damage", () => {
       log.disk.run();
       expect(log.failures).to.deep.equal([]);
       expect(log.store.corruptIndexes()).to.deep.equal(cut === first ? [] : [{ first, last: cut - 1 }]);
-      const again = recoverDamaged(
+      const again = recoverCorrupt(
         log.disk.crashed(() => 0),
         [...kept, ...fresh],
       );
-      expect(again.recovered.damage).to.deep.equal(log.store.corruptIndexes());
+      expect(again.recovered.corruptIndexes).to.deep.equal(log.store.corruptIndexes());
       mendAll(again, [...kept, ...fresh]);
     }
   });
@@ -242,7 +242,7 @@ describe("damage", () => {
           disk.crashed(() => 0),
           options,
         );
-        expect(hurt.recovered.damage).to.deep.equal([{ first: 1, last: 4 }]);
+        expect(hurt.recovered.corruptIndexes).to.deep.equal([{ first: 1, last: 4 }]);
         hurt.disk.run();
         const kept = all.slice(0, 3);
         hurt.store.truncate(3, endOfAll(kept, emptyLogEnd));
@@ -252,7 +252,7 @@ describe("damage", () => {
         const cut = again.recovered.end.index === 2;
         if (cut) inside += 1;
         if (!left) expect(cut).to.equal(true);
-        expect(again.recovered.damage).to.deep.equal([{ first: 1, last: cut ? 2 : 4 }]);
+        expect(again.recovered.corruptIndexes).to.deep.equal([{ first: 1, last: cut ? 2 : 4 }]);
         const fresh = makeEntries(again.recovered.end, 2, [40], 5);
         again.store.append(fresh);
         // A later truncation overwrites the meta file's only truncation record.
@@ -262,7 +262,7 @@ describe("damage", () => {
         again.disk.run();
         const now = [...all.slice(0, cut ? 3 : 5), ...fresh];
         mendAll(
-          recoverDamaged(
+          recoverCorrupt(
             again.disk.crashed(() => 0),
             now,
           ),
@@ -282,8 +282,8 @@ describe("damage", () => {
         const content = disk.content(names[1] as string);
         content.fill(0, 4_000, 6_500);
         disk.putFile(names[1] as string, content);
-        const log = recoverDamaged(disk, made.all);
-        const [range] = log.recovered.damage;
+        const log = recoverCorrupt(disk, made.all);
+        const [range] = log.recovered.corruptIndexes;
         disk.run();
         log.store.repair(made.all.slice(range?.first, (range?.last ?? 0) + 1), () => undefined);
         for (let n = 0; n < calls; n++) disk.step();
@@ -292,8 +292,8 @@ describe("damage", () => {
           key = (Math.imul(key, 1_103_515_245) + 12_345) & 0x7fffffff;
           return (key >>> 8) % choices;
         });
-        const again = recoverDamaged(crashed, made.all);
-        if (again.recovered.damage.length === 0) whole += 1;
+        const again = recoverCorrupt(crashed, made.all);
+        if (again.recovered.corruptIndexes.length === 0) whole += 1;
         mendAll(again, made.all);
       }
     }

@@ -142,7 +142,7 @@ describe("a crash", () => {
     let disk = next.disk.crashed(() => 0);
     for (let opening = 0; opening < 3; opening++) {
       const dark = new TestLog(disk);
-      expect(dark.recovered.damage, `opening ${opening}`).to.deep.equal([]);
+      expect(dark.recovered.corruptIndexes, `opening ${opening}`).to.deep.equal([]);
       expect(dark.readAll().map(recordOf)).to.deep.equal(expected);
       disk = dark.disk.crashed(() => 0);
     }
@@ -161,7 +161,7 @@ describe("a crash", () => {
     next.store.truncate(3);
     next.disk.run();
     const dark = new TestLog(next.disk.crashed(() => 0));
-    expect(dark.recovered.damage).to.deep.equal([]);
+    expect(dark.recovered.corruptIndexes).to.deep.equal([]);
     expect(dark.readAll().map(recordOf)).to.deep.equal([...first.slice(0, 2), second[0]].map(recordOf));
   });
 
@@ -195,7 +195,7 @@ describe("a crash", () => {
     });
     dark.flip(segment, at + 9);
     const again = new TestLog(dark);
-    expect(again.recovered.damage).to.deep.equal([{ first: 1, last: 1 }]);
+    expect(again.recovered.corruptIndexes).to.deep.equal([{ first: 1, last: 1 }]);
     expect(again.recovered.end.index).to.equal(3);
     expect(again.read(2, 9_000).entries.map(recordOf)).to.deep.equal(all.slice(2, 4).map(recordOf));
     expect(again.repair(all.slice(1, 2))).to.equal(true);

@@ -54,7 +54,7 @@ describe("a log on a full disk", () => {
     const rotten = disk.killed();
     rotten.flip("g0/segment-0000000001", 4_096 + 5);
     rotten.capacityBytes = Number.POSITIVE_INFINITY;
-    expect(new TestLog(rotten).recovered.damage).to.deep.equal([{ first: 1, last: 1 }]);
+    expect(new TestLog(rotten).recovered.corruptIndexes).to.deep.equal([{ first: 1, last: 1 }]);
   });
 
   for (const then of ["is closed", "has room"]) {
@@ -126,8 +126,8 @@ describe("a log on a full disk", () => {
         const at = Buffer.from(rotten.content(name)).indexOf(record);
         if (at >= 0) rotten.flip(name, at + record.length - 1);
       }
-      const { damage, end } = new TestLog(rotten).recovered;
-      expect([damage, end.index]).to.deep.equal([[{ first: index, last: index }], 1]);
+      const { corruptIndexes, end } = new TestLog(rotten).recovered;
+      expect([corruptIndexes, end.index]).to.deep.equal([[{ first: index, last: index }], 1]);
     }
   });
 });

@@ -60,7 +60,7 @@ describe("copies of corrupt records that a truncation makes obsolete", () => {
         expect(log.repair(leaders.slice(1, 3)), "the leader's records fit").to.equal(true);
         expect(log.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
         const again = reopened(log.disk.crashed(() => 0));
-        expect(again.recovered.damage).to.deep.equal([]);
+        expect(again.recovered.corruptIndexes).to.deep.equal([]);
         expect(again.readAll().map(recordOf)).to.deep.equal(leaders.map(recordOf));
       }
       expect(tried, "calls that a mending takes").to.be.at.least(3);

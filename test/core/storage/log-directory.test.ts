@@ -23,7 +23,12 @@ describe("a log's directory", () => {
     first.close();
     const second = new TestLog(disk.crashed(() => 0));
     expect(second.recovered.identity?.directoryId).to.equal("0123456789abcdef");
-    expect(second.recovered).to.deep.include({ tornBytes: 0, damage: [], terms: [], end: emptyLogEnd });
+    expect(second.recovered).to.deep.include({
+      tornBytes: 0,
+      corruptIndexes: [],
+      terms: [],
+      end: emptyLogEnd,
+    });
   });
 
   it("is rejected if it belongs to another group, node, cluster or list of voters, naming both", () => {

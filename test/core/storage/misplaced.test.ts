@@ -5,7 +5,7 @@ import { decodeSegmentHeader } from "#core/storage/format/segment";
 import { identity } from "#soak/storage/log-script";
 import type { MemoryDisk } from "#soak/storage/memory-disk";
 
-import { makeLog, mendAll, recoverDamaged, segmentsOf } from "./corrupt-log.ts";
+import { makeLog, mendAll, recoverCorrupt, segmentsOf } from "./corrupt-log.ts";
 
 describe("misplaced data", () => {
   const made = makeLog();
@@ -35,12 +35,12 @@ describe("misplaced data", () => {
         const content = disk.content(target.name);
         content.set(source.bytes, target.offset);
         disk.putFile(target.name, content);
-        const { damage } = recoverDamaged(disk, made.all).recovered;
+        const { corruptIndexes } = recoverCorrupt(disk, made.all).recovered;
         // Only the overwritten batches are lost: those before the next intact one.
         const hit = batches.filter((one) => one.from === made.disk && one.name === target.name);
         const first = hit.find((one) => one.offset === target.offset)?.first ?? -1;
         const next = hit.find((one) => one.offset >= target.offset + 320)?.first ?? made.all.length;
-        for (const range of damage) expect(range.first >= first && range.last < next).to.equal(true);
+        for (const range of corruptIndexes) expect(range.first >= first && range.last < next).to.equal(true);
       }
     }
   });
@@ -50,8 +50,8 @@ describe("misplaced data", () => {
     const name = segmentsOf(made.disk)[1] as string;
     const disk = made.disk.crashed(() => 0);
     disk.putFile(name, other.disk.content(name));
-    const log = recoverDamaged(disk, made.all);
-    expect(log.recovered.damage).to.have.length(1);
+    const log = recoverCorrupt(disk, made.all);
+    expect(log.recovered.corruptIndexes).to.have.length(1);
     mendAll(log, made.all);
   });
 
@@ -61,8 +61,8 @@ describe("misplaced data", () => {
       disk.flip(name, 30);
       const seed = directorySeed(identity.directoryId);
       expect(decodeSegmentHeader(disk.content(name), 0, seed, number)).to.equal(undefined);
-      const log = recoverDamaged(disk, made.all);
-      expect(log.recovered.damage).to.deep.equal([]);
+      const log = recoverCorrupt(disk, made.all);
+      expect(log.recovered.corruptIndexes).to.deep.equal([]);
       const healed = log.disk.crashed(() => 0).content(name);
       const header = decodeSegmentHeader(healed, 0, seed, number);
       expect(header?.previous).to.deep.equal(

@@ -95,7 +95,7 @@ describe("offset tables", () => {
             records(model.slice(index, index + Math.max(1, range.length))),
           );
         }
-        expect([log.failures, log.damagedRanges]).to.deep.equal([[], []]);
+        expect([log.failures, log.corruptRanges]).to.deep.equal([[], []]);
       }),
       { numRuns: 25 },
     );
@@ -158,7 +158,7 @@ describe("offset tables", () => {
     expect(records(readMany(log, [6, 7, 8]))).to.deep.equal(
       expected.with(1, "records 7 to 7 cannot be read"),
     );
-    expect(log.damagedRanges).to.deep.equal([{ first: 7, last: 7 }]);
+    expect(log.corruptRanges).to.deep.equal([{ first: 7, last: 7 }]);
     expect(log.repair(entries.slice(7, 8))).to.equal(true);
     expect(records(readMany(log, [6, 7, 8]))).to.deep.equal(expected);
     expect(cost(log.disk, () => readMany(log, [2_000])).bytes).to.equal(1_024 + 100);
@@ -172,7 +172,7 @@ describe("offset tables", () => {
     log.disk.run();
     expect(log.failures).to.have.length(1);
     expect(records(readMany(log, [8_099]))).to.deep.equal(records(entries.slice(8_099, 8_100)));
-    expect(log.damagedRanges).to.deep.equal([]);
+    expect(log.corruptRanges).to.deep.equal([]);
   });
 
   it("do not fail the log if they cannot be written, and are removed with their segments", () => {

@@ -109,7 +109,7 @@ describe("a corrupt range that is repaired in chunks", () => {
         }
         expectWhole(log);
         const again = reopened(log.disk.crashed(() => 0));
-        expect(again.recovered.damage).to.deep.equal([]);
+        expect(again.recovered.corruptIndexes).to.deep.equal([]);
         expectWhole(again);
       },
     );
@@ -122,13 +122,13 @@ describe("a corrupt range that is repaired in chunks", () => {
     // The second record's header: its batch's header is good.
     disk.flip(names[0] as string, 4_096 + 64 + 88 + 5);
     const inBatch = reopened(disk);
-    expect(inBatch.recovered.damage).to.deep.equal([{ first: 1, last: 3 }]);
+    expect(inBatch.recovered.corruptIndexes).to.deep.equal([{ first: 1, last: 3 }]);
     expect(place(inBatch, made.all.slice(1, 2), endOf(made.all[1] as Entry))).to.equal(true);
     expect(inBatch.store.corruptIndexes()).to.deep.equal([{ first: 2, last: 3 }]);
     const lost = made.disk.crashed(() => 0);
     lost.flip(names[0] as string, 4_096 + 5);
     const log = reopened(lost);
-    expect(log.recovered.damage).to.deep.equal([{ first: 0, last: 3 }]);
+    expect(log.recovered.corruptIndexes).to.deep.equal([{ first: 0, last: 3 }]);
     for (const index of [0, 1, 2]) {
       const entry = made.all[index] as Entry;
       expect(place(log, [entry], endOf(entry))).to.equal(true);

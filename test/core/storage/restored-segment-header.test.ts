@@ -3,7 +3,7 @@ import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { segmentHeaderBytes } from "#core/storage/format/format";
 import { endOfAll, makeEntries } from "#soak/storage/log-script";
 import type { MemoryDisk } from "#soak/storage/memory-disk";
-import { logOf, mendAll, recoverDamaged, reopened, segmentsOf } from "./corrupt-log.ts";
+import { logOf, mendAll, recoverCorrupt, reopened, segmentsOf } from "./corrupt-log.ts";
 
 /**
  * Segment 0 has the batches [0] and [1], and segment 1 has [2 3], [4], [5] and [6]. The headers of [1], of
@@ -24,11 +24,11 @@ function repairedLog() {
 }
 
 function expectRepairable(disk: MemoryDisk, entries: readonly Entry[]): void {
-  const log = recoverDamaged(
+  const log = recoverCorrupt(
     disk.crashed(() => 0),
     entries,
   );
-  expect(log.recovered.damage).to.deep.equal([{ first: 2, last: 4 }]);
+  expect(log.recovered.corruptIndexes).to.deep.equal([{ first: 2, last: 4 }]);
   mendAll(log, entries);
 }
 

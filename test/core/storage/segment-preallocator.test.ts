@@ -164,6 +164,6 @@ describe("the preallocated segment", () => {
     expect(refused).to.equal(2);
     expect(log.failures).to.have.lengthOf(1);
     for (const after of [disk.killed(), disk.crashed(() => 0), disk.crashed((choices) => choices - 1)])
-      expect(new TestLog(after).recovered.damage).to.deep.equal([]);
+      expect(new TestLog(after).recovered.corruptIndexes).to.deep.equal([]);
   });
 });

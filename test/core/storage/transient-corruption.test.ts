@@ -34,12 +34,12 @@ describe("transient corruption", () => {
         made.disk.crashed(() => 0),
         options,
       );
-      expect(log.recovered.damage).to.deep.equal([]);
+      expect(log.recovered.corruptIndexes).to.deep.equal([]);
       for (const one of all) misread(log, one);
       const found = log.store.corruptIndexes();
       for (const [at, range] of found.entries())
         expect(range.first, "ranges are apart").to.be.greaterThan(found[at - 1]?.last ?? -1);
-      if (found.length < new Set(log.damagedRanges.map(({ first }) => first)).size) together += 1;
+      if (found.length < new Set(log.corruptRanges.map(({ first }) => first)).size) together += 1;
       const order = backwards && !pieces ? [...found].reverse() : found;
       for (const range of order) mendRange(log, range, pieces);
       expect(log.store.corruptIndexes()).to.deep.equal([]);
@@ -48,7 +48,7 @@ describe("transient corruption", () => {
         log.disk.crashed(() => 0),
         options,
       );
-      expect(again.recovered.damage).to.deep.equal([]);
+      expect(again.recovered.corruptIndexes).to.deep.equal([]);
       expect(again.recovered.end).to.deep.equal(endOfAll(made.all, emptyLogEnd));
       expect(again.readAll().map(recordOf)).to.deep.equal(made.all.map(recordOf));
     });
@@ -87,7 +87,7 @@ describe("transient corruption", () => {
         log.disk.crashed(() => 0),
         options,
       );
-      expect(again.recovered.damage).to.deep.equal([]);
+      expect(again.recovered.corruptIndexes).to.deep.equal([]);
       expect(again.readAll().map(recordOf)).to.deep.equal(made.all.map(recordOf));
     }
     expect(reads).to.be.greaterThan(3);

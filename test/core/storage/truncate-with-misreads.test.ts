@@ -76,7 +76,7 @@ describe("a truncation on a disk that misreads", () => {
         log.disk.crashed(() => 0),
         options,
       );
-      expect(again.recovered.damage).to.deep.equal([]);
+      expect(again.recovered.corruptIndexes).to.deep.equal([]);
       expect(again.readAll().map(recordOf)).to.deep.equal(wanted.map(recordOf));
     });
     fc.assert(property, { numRuns: 400 });

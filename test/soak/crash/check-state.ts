@@ -35,7 +35,7 @@ export function checkState(
     log.disk.crashed(() => 0),
     options,
   );
-  if (again.recovered.damage.length > 0) fail("the log is corrupt after appending to it");
+  if (again.recovered.corruptIndexes.length > 0) fail("the log is corrupt after appending to it");
   if (!sameEntries(again.readAll(), [...entries, ...more].slice(again.first - log.first)))
     fail("what was appended after the crash is lost");
   if (again.recovered.meta.term !== saved.term) fail("the term and vote saved after the crash are lost");
@@ -44,8 +44,8 @@ export function checkState(
 /** @returns the recovered entries. */
 function checkRecovered(log: TestLog, promised: ExpectedState, script: ScriptedLog): Entry[] {
   const { recovered, first } = log;
-  if (recovered.damage.length > 0)
-    fail(`a crash was reported as corruption: ${JSON.stringify(recovered.damage)}`);
+  if (recovered.corruptIndexes.length > 0)
+    fail(`a crash was reported as corruption: ${JSON.stringify(recovered.corruptIndexes)}`);
   const entries = log.readAll();
   if (first > promised.trimmed)
     fail(`entries before ${first} are missing, but only ${promised.trimmed} were trimmed`);

@@ -10,10 +10,10 @@ import { type FlipLog, flipOptions, segmentBytes } from "./flip-log.ts";
  * - cleared: all entries are intact. Bytes after the last entry, normally zeros, were truncated as a torn
  *   tail.
  * - torn: entries at the end were truncated. None was known to be synced, unless the evidence was lost too.
- * - damaged: entries are reported as corrupt, and reads of them fail until they are repaired.
+ * - corrupt: entries are reported as corrupt, and reads of them fail until they are repaired.
  * - refused: opening the directory failed with a typed error.
  */
-export const verdicts = ["harmless", "cleared", "torn", "damaged", "refused"] as const;
+export const verdicts = ["harmless", "cleared", "torn", "corrupt", "refused"] as const;
 export type Verdict = (typeof verdicts)[number];
 
 export interface Classified {
@@ -42,12 +42,12 @@ export function classify(flipLog: FlipLog, disk: MemoryDisk, repair: boolean): C
       return { verdict: "refused", lost: 0, mended: false };
     throw error;
   }
-  const { damage, end, tornBytes } = log.recovered;
-  if (damage.length > 0) {
+  const { corruptIndexes, end, tornBytes } = log.recovered;
+  if (corruptIndexes.length > 0) {
     readAround(log, entries);
     if (end.index !== entries.length - 1) fail("corrupt entries were truncated");
     if (repair) repairAll(log, entries);
-    return { verdict: "damaged", lost: 0, mended: repair };
+    return { verdict: "corrupt", lost: 0, mended: repair };
   }
   const kept = log.readAll();
   const written = entries.slice(log.first);
@@ -64,7 +64,7 @@ export function classify(flipLog: FlipLog, disk: MemoryDisk, repair: boolean): C
  */
 function readAround(log: TestLog, entries: readonly Entry[]): void {
   let next = log.first;
-  for (const { first, last } of log.recovered.damage) {
+  for (const { first, last } of log.recovered.corruptIndexes) {
     if (first < next || last < first || last >= entries.length)
       fail(`${first} to ${last} is not a valid corrupt range`);
     readRun(log, entries, { first: next, last: first - 1 });
@@ -96,7 +96,7 @@ function readCorrupt(log: TestLog, entries: readonly Entry[], index: number): vo
 }
 
 function repairAll(log: TestLog, entries: readonly Entry[]): void {
-  for (const { first, last } of log.recovered.damage) {
+  for (const { first, last } of log.recovered.corruptIndexes) {
     if (!log.repair(entries.slice(first, last + 1))) fail(`${first} to ${last} could not be repaired`);
   }
   if (log.store.corruptIndexes().length > 0) fail("corruption remains after the repair");
@@ -105,7 +105,7 @@ function repairAll(log: TestLog, entries: readonly Entry[]): void {
     log.disk.crashed(() => 0),
     flipOptions,
   );
-  if (again.recovered.damage.length > 0) fail("corruption reappeared after a crash");
+  if (again.recovered.corruptIndexes.length > 0) fail("corruption reappeared after a crash");
   expectIntact(again, entries);
 }
 

@@ -37,7 +37,7 @@ export class TestLog {
   readonly recovered: Recovered;
   readonly synced: number[] = [];
   readonly failures: string[] = [];
-  readonly damagedRanges: { first: number; last: number }[] = [];
+  readonly corruptRanges: { first: number; last: number }[] = [];
   saved = 0;
 
   /** @param restore receives the state of a snapshot or checkpoint. Without it, recovery ignores both. */
@@ -57,7 +57,7 @@ export class TestLog {
       },
       failed: (error: Error, operation: string): number =>
         this.failures.push(`${operation}: ${error.message}`),
-      corruptionFound: (range: { first: number; last: number }): number => this.damagedRanges.push(range),
+      corruptionFound: (range: { first: number; last: number }): number => this.corruptRanges.push(range),
       ...(restore !== undefined && { restorer: () => collecting(restore) }),
     };
     openStore(

@@ -27,7 +27,7 @@ export interface Recovered {
   readonly terms: TermRun[];
   /** Bytes truncated from a torn tail. */
   readonly tornBytes: number;
-  readonly damage: readonly CorruptIndexes[];
+  readonly corruptIndexes: readonly CorruptIndexes[];
 }
 
 export interface Opened {
@@ -75,7 +75,7 @@ export function openStore(
         replayed,
         terms: scan.terms,
         tornBytes: scan.tornBytes,
-        damage: scan.corruptRanges.ranges,
+        corruptIndexes: scan.corruptRanges.ranges,
       },
     });
   });

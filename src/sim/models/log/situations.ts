@@ -21,7 +21,7 @@ interface Seen {
   /** It is writing a snapshot. */
   writes: boolean;
   /** The state of its corruption: `cut` if its log was truncated since, with no later repair. */
-  damage: "none" | "open" | "cut";
+  corruption: "none" | "open" | "cut";
 }
 
 /** The situation for a completed transfer, by the leader's write mode. */
@@ -91,7 +91,7 @@ export class Situations implements TraceReader {
         campaignTerm: 0,
         intake: "open",
         writes: false,
-        damage: "none",
+        corruption: "none",
       };
       this.seen.set(member, seen);
     }
@@ -113,7 +113,7 @@ export class Situations implements TraceReader {
         if (this.wiped.delete(event.node)) this.count("wiped-voter-back");
         Object.assign(seen, { leads: 0, openNoOp: -1, campaigning: false, campaignTerm: 0, intake: "open" });
         seen.writes = false;
-        seen.damage = event.standing === "damaged" ? "open" : "none";
+        seen.corruption = event.standing === "damaged" ? "open" : "none";
         return;
       case "role":
         return this.onRole(event, member, seen);
@@ -157,13 +157,13 @@ export class Situations implements TraceReader {
         return;
       case "damage":
         if (event.change === "mended") this.count("damage-mended");
-        seen.damage = "open";
+        seen.corruption = "open";
         return;
       case "standing":
         if (event.standing === "failed") this.count("disk-failed");
         // Intact again without a repair, so the corrupt records were truncated.
-        else if (event.standing !== "damaged" && seen.damage === "cut") this.count("damage-cut");
-        seen.damage = event.standing === "damaged" ? "open" : "none";
+        else if (event.standing !== "damaged" && seen.corruption === "cut") this.count("damage-cut");
+        seen.corruption = event.standing === "damaged" ? "open" : "none";
         return;
       case "refuse":
         if (event.code === "disk-full" && this.isMajorityFull(this.model.of(event)))
@@ -178,7 +178,7 @@ export class Situations implements TraceReader {
   private onTruncate(entryTerm: number, seen: Seen): void {
     this.count("tail-truncated");
     if (seen.ledTerms.has(entryTerm)) this.count("leader-cut-own-entries");
-    if (seen.damage !== "none") seen.damage = "cut";
+    if (seen.corruption !== "none") seen.corruption = "cut";
   }
 
   private isMajorityFull(leader: Member): boolean {

@@ -119,7 +119,7 @@ describe("a shortened segment file", () => {
     const { disk, all } = made([2_000, 600, 2_900, 3_000]);
     const used = 4_096 + 64 + 2_112 + 64 + 704;
     const log = new TestLog(cutShort(disk, nameOf(0), used));
-    expect(log.recovered.damage).to.deep.equal([]);
+    expect(log.recovered.corruptIndexes).to.deep.equal([]);
     expect(log.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
     expect(log.disk.content(nameOf(0))).to.have.length(8_192);
     log.store.truncate(2);
@@ -151,7 +151,7 @@ describe("a shortened segment file", () => {
           return choices < 9 ? choose(count) : 0;
         });
         const again = new TestLog(after);
-        expect(again.recovered.damage).to.deep.equal([]);
+        expect(again.recovered.corruptIndexes).to.deep.equal([]);
         expect(again.recovered.end.index).to.be.within(synced, 1);
       });
     }

@@ -116,21 +116,21 @@ describe("rare situations", () => {
 
   it("distinguish truncated corruption from repaired corruption, and from a later or unrelated truncation", () => {
     const entries = dataEntries(lastOf(first), 1, [1, 2, 3]);
-    const damaged = (): Watched =>
+    const corrupt = (): Watched =>
       new Watched()
         .elect(0, 1, [0, 1])
         .replicate([1], 1, first)
         .replicate([1], 1, entries)
-        .damage(1, 2, 2)
+        .corruption(1, 2, 2)
         .standing(1, "damaged");
     const seen = (trace: Watched): string[] => trace.seen.filter((name) => name.startsWith("damage"));
-    expect(seen(damaged().truncate(1, 2).standing(1, "member"))).to.deep.equal(["damage-cut"]);
-    expect(seen(damaged().truncate(1, 3).damage(1, 2, 2, "mended").standing(1, "member"))).to.deep.equal([
+    expect(seen(corrupt().truncate(1, 2).standing(1, "member"))).to.deep.equal(["damage-cut"]);
+    expect(seen(corrupt().truncate(1, 3).corruption(1, 2, 2, "mended").standing(1, "member"))).to.deep.equal([
       "damage-mended",
     ]);
-    const repaired = damaged().damage(1, 2, 2, "mended").standing(1, "member").truncate(1, 3);
+    const repaired = corrupt().corruption(1, 2, 2, "mended").standing(1, "member").truncate(1, 3);
     expect(seen(repaired), "it is a member again").to.deep.equal(["damage-mended"]);
-    expect(seen(damaged().truncate(1, 3)), "it is damaged still").to.deep.equal([]);
+    expect(seen(corrupt().truncate(1, 3)), "it is still corrupt").to.deep.equal([]);
     const started = new Watched().recovered(1, lastOf(first), { term: 1, votedFor: "" }, "damaged");
     expect(seen(started.truncate(1, 0).standing(1, "member"))).to.deep.equal(["damage-cut"]);
   });

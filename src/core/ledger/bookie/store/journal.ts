@@ -337,10 +337,10 @@ export class Journal {
 }
 
 /** The journal must hold every record after the checkpoint's mark. */
-function flawOf({ damage: ranges, start, end }: Recovered, mark: number): string | undefined {
+function flawOf({ corruptIndexes, start, end }: Recovered, mark: number): string | undefined {
   // Earlier records are never read again: the entry logs and the checkpoint have their content.
-  const damage = ranges.find(({ last }) => last > mark);
-  if (damage !== undefined) return `records ${damage.first} to ${damage.last} of the journal cannot be read`;
+  const range = corruptIndexes.find(({ last }) => last > mark);
+  if (range !== undefined) return `records ${range.first} to ${range.last} of the journal cannot be read`;
   if (start.index <= mark && mark <= end.index) return undefined;
   const held = `records ${start.index + 1} to ${end.index}`;
   return `the checkpoint covers the journal up to record ${mark}, but the journal holds ${held}: one of them is an old copy`;

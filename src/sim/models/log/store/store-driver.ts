@@ -88,8 +88,8 @@ export class StoreDriver {
     const { store, recovered } = yield* wait<Opened>((done) =>
       openStore(machine.disk, options, () => identity, events, done),
     );
-    const { start, end, damage } = recovered;
-    run.note("recovers", { first: start.index + 1, last: end.index, corruptRanges: damage.length });
+    const { start, end, corruptIndexes } = recovered;
+    run.note("recovers", { first: start.index + 1, last: end.index, corruptRanges: corruptIndexes.length });
     if (!model.recovered(start, end)) {
       const synced = `it had synced up to ${model.log.durableIndex}`;
       return void run.fail(`recovery found a wrong log from ${start.index + 1} to ${end.index}; ${synced}`);
@@ -110,10 +110,10 @@ export class StoreDriver {
       return void run.fail(
         `recovery found the vote "${votedFor}" of term ${term}; it had saved one of term ${model.savedTerm}`,
       );
-    for (const { first, last } of damage) this.checkCorrupt(first, last);
+    for (const { first, last } of corruptIndexes) this.checkCorrupt(first, last);
     this.appliedIndex = start.index;
     // The next segment is being prepared just now.
-    if (damage.length === 0 && run.between(0, 3) === 0) yield* this.lendSpace(store);
+    if (corruptIndexes.length === 0 && run.between(0, 3) === 0) yield* this.lendSpace(store);
     if (run.between(0, 1) === 0) yield* repairWithRaft(run, store, recovered);
     else {
       this.truncateInCorruption(store);

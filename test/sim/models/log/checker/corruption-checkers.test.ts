@@ -41,18 +41,18 @@ describe("corruption checkers", () => {
     });
 
     it("excuses only the corrupted records, until they are repaired or durably truncated", () => {
-      expect(harmed().damage(1, 1, 2).verdict).to.equal("none");
-      expect(harmed().damage(1, 2, 2).verdict).to.equal("none");
-      expect(harmed().damage(1, 0, 2).verdict).to.equal("no-false-corruption");
+      expect(harmed().corruption(1, 1, 2).verdict).to.equal("none");
+      expect(harmed().corruption(1, 2, 2).verdict).to.equal("none");
+      expect(harmed().corruption(1, 0, 2).verdict).to.equal("no-false-corruption");
       const later = (): Trace => harmed().wait(2 * second);
-      expect(later().damage(1, 1, 2).damage(1, 1, 2, "mended").damage(1, 1, 1).verdict).to.equal(
+      expect(later().corruption(1, 1, 2).corruption(1, 1, 2, "mended").corruption(1, 1, 1).verdict).to.equal(
         "no-false-corruption",
       );
-      expect(harmed().damage(1, 1, 1, "mended").damage(1, 2, 2).verdict).to.equal("none");
+      expect(harmed().corruption(1, 1, 1, "mended").corruption(1, 2, 2).verdict).to.equal("none");
       // A repaired record is intact, unless the node saw an older header than the one on disk, which it finds
       // later.
       const repaired = (trace: Trace): Trace =>
-        trace.damage(1, 1, 2).damage(1, 1, 2, "mended").damage(1, 1, 2);
+        trace.corruption(1, 1, 2).corruption(1, 1, 2, "mended").corruption(1, 1, 2);
       expect(repaired(later()).verdict).to.equal("no-false-corruption");
       expect(repaired(later().fault(1, "stale-read")).verdict).to.equal("none");
       expect(repaired(later().fault(1, "stale-read").fault(1, "restart")).verdict).to.equal(
@@ -61,8 +61,8 @@ describe("corruption checkers", () => {
       // The node may also have read it just before the corruption. After that second repair it is intact.
       expect(repaired(harmed()).verdict).to.equal("none");
       expect(repaired(repaired(harmed())).verdict).to.equal("no-false-corruption");
-      const halfMended = (): Trace => harmed().damage(1, 1, 2).damage(1, 1, 2, "mended");
-      expect(halfMended().recovered(1, end, hard).damage(1, 1, 2).verdict, "all was read").to.equal(
+      const halfMended = (): Trace => harmed().corruption(1, 1, 2).corruption(1, 1, 2, "mended");
+      expect(halfMended().recovered(1, end, hard).corruption(1, 1, 2).verdict, "all was read").to.equal(
         "no-false-corruption",
       );
       expect(repaired(harmed().fault(1, "restart")).verdict).to.equal("no-false-corruption");
@@ -70,20 +70,20 @@ describe("corruption checkers", () => {
       expect(repaired(asItStarts.recovered(1, end, hard, "damaged")).verdict).to.equal("no-false-corruption");
       const passing = lawful().fault(1, "stale-read").fault(1, "damage", "g0 1..2 stale read");
       expect(repaired(passing).verdict).to.equal("no-false-corruption");
-      expect(harmed().fault(1, "damage", "g0 none slot 0").damage(1, 0, 0).verdict).to.equal(
+      expect(harmed().fault(1, "damage", "g0 none slot 0").corruption(1, 0, 0).verdict).to.equal(
         "no-false-corruption",
       );
       const cut = harmed().truncate(1, 1).append(1, 1, first.slice(1)).sync(1, 2);
-      expect(cut.damage(1, 1, 2).verdict).to.equal("no-false-corruption");
+      expect(cut.corruption(1, 1, 2).verdict).to.equal("no-false-corruption");
       const undone = harmed().truncate(1, 1).recovered(1, end, hard, "damaged");
-      expect(undone.damage(1, 1, 2).verdict).to.equal("none");
+      expect(undone.corruption(1, 1, 2).verdict).to.equal("none");
     });
 
     it("holds a wiped node responsible for what it has received since", () => {
       const emptied = (): Trace => lawful().fault(1, "wipe").recovered(1, end, hard, "wiped");
-      expect(emptied().damage(1, 1, 2).verdict).to.equal("no-false-corruption");
+      expect(emptied().corruption(1, 1, 2).verdict).to.equal("no-false-corruption");
       expect(emptied().standing(1, "damaged").verdict).to.equal("no-false-corruption");
-      expect(emptied().fault(1, "damage", "g0 1..2 header").damage(1, 1, 2).verdict).to.equal("none");
+      expect(emptied().fault(1, "damage", "g0 1..2 header").corruption(1, 1, 2).verdict).to.equal("none");
     });
 
     it("treats corruption as repaired if a node found it and can read the records after a restart", () => {
@@ -91,12 +91,16 @@ describe("corruption checkers", () => {
         trace.fault(1, "crash").fault(1, "restart").recovered(1, end, hard).fault(1, "crash", "power");
       const lost = (trace: Trace): string =>
         back(trace).fault(1, "restart").recovered(1, end, hard, "damaged").verdict;
-      expect(lost(harmed().damage(1, 1, 2))).to.equal("no-false-corruption");
+      expect(lost(harmed().corruption(1, 1, 2))).to.equal("no-false-corruption");
       expect(lost(harmed()), "it may not have been read before").to.equal("none");
-      expect(lost(harmed().damage(1, 1, 2).fault(1, "crash").fault(1, "restart"))).to.equal(
+      expect(lost(harmed().corruption(1, 1, 2).fault(1, "crash").fault(1, "restart"))).to.equal(
         "no-false-corruption",
       );
-      const misled = harmed().damage(1, 1, 2).fault(1, "crash").fault(1, "restart").fault(1, "stale-read");
+      const misled = harmed()
+        .corruption(1, 1, 2)
+        .fault(1, "crash")
+        .fault(1, "restart")
+        .fault(1, "stale-read");
       expect(misled.recovered(1, end, hard).recovered(1, end, hard, "damaged").verdict).to.equal("none");
     });
 
@@ -138,8 +142,8 @@ describe("corruption checkers", () => {
     it("fails on a node that is up at the end but is not a member, even if it was wiped", () => {
       const reported = lawful().recovered(1, end, hard, "wiped");
       expect(reported.end({ nodes: atEnd("wiped"), histories: [] }).verdict).to.equal("no-false-corruption");
-      const damaged = harmed().recovered(1, end, hard, "damaged");
-      expect(damaged.end({ nodes: atEnd("damaged"), histories: [] }).verdict).to.equal("no-false-corruption");
+      const corrupt = harmed().recovered(1, end, hard, "damaged");
+      expect(corrupt.end({ nodes: atEnd("damaged"), histories: [] }).verdict).to.equal("no-false-corruption");
       expect(lawful().end({ nodes: atEnd("wiped", false), histories: [] }).verdict).to.equal("none");
       const wiped = lawful().fault(1, "wipe").recovered(1, emptyLogEnd, { term: 0, votedFor: "" }, "wiped");
       const nodes = atEnd("wiped").map((node) => ({ ...node, commitIndex: -1 }));
@@ -202,37 +206,37 @@ describe("corruption checkers", () => {
   });
 
   describe("corrupt-node-does-not-ack", () => {
-    const damaged = (): Trace =>
-      lawful().fault(1, "damage", "g0 1..1 body").damage(1, 1, 1).standing(1, "damaged");
+    const corrupt = (): Trace =>
+      lawful().fault(1, "damage", "g0 1..1 body").corruption(1, 1, 1).standing(1, "damaged");
 
     it("fails on a node that acknowledges entries at or after a record it knows to be corrupt", () => {
-      expect(damaged().match(1, 1, 0).verdict).to.equal("none");
-      expect(damaged().match(1, 1, 1).verdict).to.equal("corrupt-node-does-not-ack");
-      expect(damaged().match(1, 1, 2).verdict).to.equal("corrupt-node-does-not-ack");
-      expect(damaged().damage(1, 1, 1, "mended").standing(1, "member").match(1, 1, 2).verdict).to.equal(
+      expect(corrupt().match(1, 1, 0).verdict).to.equal("none");
+      expect(corrupt().match(1, 1, 1).verdict).to.equal("corrupt-node-does-not-ack");
+      expect(corrupt().match(1, 1, 2).verdict).to.equal("corrupt-node-does-not-ack");
+      expect(corrupt().corruption(1, 1, 1, "mended").standing(1, "member").match(1, 1, 2).verdict).to.equal(
         "none",
       );
     });
 
     it("fails when it votes in a later term, or at all after finding corruption at startup", () => {
-      expect(damaged().lawfulVote(1, 2, 2).verdict).to.equal("corrupt-node-does-not-ack");
-      expect(damaged().vote(1, 1, 0).verdict).to.equal("none");
+      expect(corrupt().lawfulVote(1, 2, 2).verdict).to.equal("corrupt-node-does-not-ack");
+      expect(corrupt().vote(1, 1, 0).verdict).to.equal("none");
       const restarted = lawful().fault(1, "damage", "g0 1..1 body").recovered(1, end, hard, "damaged");
       expect(restarted.vote(1, 1, 0).verdict).to.equal("corrupt-node-does-not-ack");
     });
 
     it("fails when it becomes leader", () => {
-      expect(damaged().elect(0, 2, [0, 2]).verdict).to.equal("none");
-      expect(damaged().elect(1, 2, [0, 2]).verdict).to.equal("corrupt-node-does-not-ack");
+      expect(corrupt().elect(0, 2, [0, 2]).verdict).to.equal("none");
+      expect(corrupt().elect(1, 2, [0, 2]).verdict).to.equal("corrupt-node-does-not-ack");
     });
 
     it("fails on a leader that keeps leading after it found corruption in its log", () => {
       const more = dataEntries(end, 1, [4]);
-      const leader = (): Trace => lawful().fault(0, "damage", "g0 1..1 body").damage(0, 1, 1);
+      const leader = (): Trace => lawful().fault(0, "damage", "g0 1..1 body").corruption(0, 1, 1);
       expect(leader().append(0, 1, more).verdict).to.equal("corrupt-node-does-not-ack");
       expect(leader().commit(0, 1, 2, true).verdict).to.equal("corrupt-node-does-not-ack");
       expect(leader().role(0, 1, "follower").append(0, 1, more).verdict).to.equal("none");
-      expect(lawful().append(0, 1, more).damage(0, 1, 1).verdict).to.equal("no-false-corruption");
+      expect(lawful().append(0, 1, more).corruption(0, 1, 1).verdict).to.equal("no-false-corruption");
     });
   });
 });

@@ -11,7 +11,7 @@ const others = noOp(end, 3);
  * n2 acknowledged entries 3 and 4 of term 2, found them corrupt starting at `from`, and accepts entry 4 of
  * term 3 from n1.
  */
-function cutWithinDamage(from: number): Trace {
+function cutWithinCorruption(from: number): Trace {
   const own = noOp(end, 2);
   const more = noOp(lastOf(others), 3);
   return lawful()
@@ -25,7 +25,7 @@ function cutWithinDamage(from: number): Trace {
     .replicate([0, 1], 3, more)
     .commit(1, 3, 4, true)
     .fault(2, "damage", `g0 ${from}..4 header`)
-    .damage(2, from, 4)
+    .corruption(2, from, 4)
     .truncate(2, 4)
     .append(2, 3, more);
 }
@@ -167,8 +167,8 @@ describe("checkers on the trace", () => {
     });
 
     it("treats a leader's entries as the replacements of corrupt records, and of no others", () => {
-      expect(cutWithinDamage(3).commit(2, 3, 3, false).verdict).to.equal("none");
-      expect(cutWithinDamage(4).commit(2, 3, 3, false).verdict).to.equal("committed-immutable");
+      expect(cutWithinCorruption(3).commit(2, 3, 3, false).verdict).to.equal("none");
+      expect(cutWithinCorruption(4).commit(2, 3, 3, false).verdict).to.equal("committed-immutable");
     });
 
     it("fails on a commit beyond the log", () => {
@@ -228,7 +228,7 @@ describe("checkers on the trace", () => {
 
     it("does not require entries that a leader overwrote, but requires all earlier ones", () => {
       const back = (index: LogEnd): string =>
-        cutWithinDamage(3).recovered(2, index, { term: 3, votedFor: "" }, "damaged").verdict;
+        cutWithinCorruption(3).recovered(2, index, { term: 3, votedFor: "" }, "damaged").verdict;
       expect(back(lastOf(others))).to.equal("none");
       expect(back(end)).to.equal("none");
       expect(back(lastOf(dataEntries(lastOf(first), 1, [1])))).to.equal("committed-durable-on-quorum");
@@ -236,9 +236,9 @@ describe("checkers on the trace", () => {
     });
 
     it("treats a leader's replacements of corrupt records as synced only once they are repaired", () => {
-      expect(cutWithinDamage(3).match(2, 3, 3).verdict).to.equal("committed-durable-on-quorum");
-      expect(cutWithinDamage(3).damage(2, 3, 3, "mended").match(2, 3, 3).verdict).to.equal("none");
-      expect(cutWithinDamage(3).damage(2, 3, 3, "mended").match(2, 3, 4).verdict).to.equal(
+      expect(cutWithinCorruption(3).match(2, 3, 3).verdict).to.equal("committed-durable-on-quorum");
+      expect(cutWithinCorruption(3).corruption(2, 3, 3, "mended").match(2, 3, 3).verdict).to.equal("none");
+      expect(cutWithinCorruption(3).corruption(2, 3, 3, "mended").match(2, 3, 4).verdict).to.equal(
         "committed-durable-on-quorum",
       );
     });

@@ -192,7 +192,7 @@ export class Trace {
     return this.emit({ kind: "standing", ...at(node), standing, reason });
   }
 
-  damage(node: number, from: number, to: number, change: "found" | "mended" = "found"): this {
+  corruption(node: number, from: number, to: number, change: "found" | "mended" = "found"): this {
     return this.emit({ kind: "damage", ...at(node), from, to, change });
   }
 }
