@@ -29,7 +29,7 @@ function machineOf(entries: readonly Entry[]): CommitLog {
 }
 
 /** The leader's verdict on one append: its existing index, "fresh", or why it is rejected. */
-function standing(log: LogBuilder, session: number, sequence: number): string {
+function verdictOf(log: LogBuilder, session: number, sequence: number): string {
   const admitted = gateOf(log).admit({ session, firstSequence: sequence, bodies: [bytes("x")] });
   if (admitted.kind === "refused") return admitted.error.code;
   return admitted.known.length > 0 ? `at ${admitted.known.join()}` : "fresh";
@@ -145,7 +145,7 @@ describe("Raft §8, client interaction", () => {
   it("'If it receives a command whose serial number has already been executed, it responds immediately without re-executing the request.'", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening, data("a", 1, 1)]);
-    expect(standing(log, 1, 1)).to.equal("at 2");
+    expect(verdictOf(log, 1, 1)).to.equal("at 2");
     const admitted = gateOf(log).admit({ session: 1, firstSequence: 1, bodies: [bytes("a")] });
     expect(admitted.kind === "admitted" && admitted.contents).to.deep.equal([]);
   });
@@ -196,9 +196,9 @@ describe("dissertation §6.3, implementing linearizable semantics", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening]);
     for (let s = 1; s <= 6; s++) log.append(1, [data("x", 1, s)]);
-    expect(standing(log, 5, 1)).to.equal("session-expired");
-    expect(standing(log, 1, 2)).to.equal("sequence-too-old");
-    expect(standing(log, 1, 3)).to.equal("at 4");
+    expect(verdictOf(log, 5, 1)).to.equal("session-expired");
+    expect(verdictOf(log, 1, 2)).to.equal("sequence-too-old");
+    expect(verdictOf(log, 1, 3)).to.equal("at 4");
   });
 
   it("'Commands take effect instantaneously and exactly once according to their first appearance in the Raft log'", () => {
@@ -224,8 +224,8 @@ describe("dissertation §6.3, implementing linearizable semantics", () => {
     const log = new LogBuilder();
     log.append(1, [noOp, opening]);
     for (let s = 1; s <= 4; s++) log.append(1, [data("x", 1, s), data("another client's")]);
-    for (let s = 1; s <= 4; s++) expect(standing(log, 1, s)).to.equal(`at ${2 * s}`);
-    expect(standing(log, 1, 5)).to.equal("fresh");
+    for (let s = 1; s <= 4; s++) expect(verdictOf(log, 1, s)).to.equal(`at ${2 * s}`);
+    expect(verdictOf(log, 1, 5)).to.equal("fresh");
   });
 
   it("'the lowest sequence number for which it has not yet received a response' is always among those that are kept", () => {

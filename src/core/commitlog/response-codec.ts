@@ -36,7 +36,7 @@ const emptyBytes = new Uint8Array(0);
 const votersMax = 64;
 
 const roles: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
-const standings: readonly Standing[] = ["member", "wiped", "damaged", "failed"];
+const nodeStates: readonly Standing[] = ["member", "wiped", "damaged", "failed"];
 /** Version 1 has only a flag: open or not. */
 const intakes: readonly Intake[] = ["open", "read-only", "full"];
 const retries: readonly Retry[] = ["now", "later", "never", "unknown"];
@@ -152,7 +152,7 @@ function encodeServerHello(w: ByteWriter, m: ServerHello): void {
 }
 
 function encodeStatus(w: ByteWriter, s: NodeStatus, version: number): void {
-  w.ascii(s.id).ascii(s.group).ascii(s.cluster).u8(roles.indexOf(s.role)).u8(standings.indexOf(s.standing));
+  w.ascii(s.id).ascii(s.group).ascii(s.cluster).u8(roles.indexOf(s.role)).u8(nodeStates.indexOf(s.standing));
   w.u64(s.term).ascii(s.leader).index(s.commitIndex).index(s.lastIndex).u32(s.chainCrc).u64(s.lag);
   const intake = intakes.indexOf(s.intake);
   w.u8(version === 1 ? Math.min(intake, 1) : intake).u16(s.voters.length);
@@ -287,7 +287,7 @@ function decodeEntries(r: ByteReader, requestId: number, read: (r: ByteReader) =
 function decodeStatus(r: ByteReader): NodeStatus {
   const head = { id: node(r), group: groupOf(r), cluster: r.ascii(idBytesMax) };
   const role = oneOf(roles, r.u8());
-  const standing = oneOf(standings, r.u8());
+  const standing = oneOf(nodeStates, r.u8());
   const log = {
     term: r.u64(),
     leader: nodeOrNone(r),

@@ -200,7 +200,7 @@ export class Group implements LinkGroup {
     this.ports.trace.emit({
       kind: "recovered",
       ...this.at,
-      standing: this.health.standing,
+      standing: this.health.state,
       term: recovered.meta.term,
       votedFor: recovered.meta.votedFor,
       lastIndex: recovered.end.index,
@@ -213,7 +213,7 @@ export class Group implements LinkGroup {
     });
     // No peer counts until its directory id has been checked against the one on record.
     for (const peer of this.others) runner.step({ type: "peer-counts", now: this.now, peer, counts: false });
-    this.participate(this.health.standing === "member");
+    this.participate(this.health.state === "member");
     this.intake.update();
     runner.step({ type: "start", now: this.now });
     for (const range of opened.store.corruptIndexes()) this.health.corruptionFound(range);
@@ -231,7 +231,7 @@ export class Group implements LinkGroup {
   }
 
   private participate(fully: boolean): void {
-    const learning = this.health.standing === "wiped" ? "learning" : "none";
+    const learning = this.health.state === "wiped" ? "learning" : "none";
     this.replica?.participate(this.stopping ? "none" : fully ? "full" : learning);
   }
 
@@ -303,7 +303,7 @@ export class Group implements LinkGroup {
       cluster: () => this.cluster,
       others: () => this.others,
       isServing: () => {
-        if (this.replica === undefined || this.isHeld || this.health.standing === "failed") return false;
+        if (this.replica === undefined || this.isHeld || this.health.state === "failed") return false;
         const { leader, voters } = this.replica.runner.raft.view;
         return leader !== "" || (voters.length === 1 && voters[0] === this.self);
       },
@@ -557,7 +557,7 @@ export class Group implements LinkGroup {
   }
 
   frame(hello: Hello, type: GroupFrameType, reader: ByteReader): void {
-    if (this.stopping || this.health.standing === "failed") return;
+    if (this.stopping || this.health.state === "failed") return;
     // Ignore frames from another directory with the same node name.
     if (!this.live.identities.isLatest(hello)) return;
     if (!this.claims.admitsFrame()) return;

@@ -61,7 +61,7 @@ export class Health {
     });
   }
 
-  get standing(): Standing {
+  get state(): Standing {
     return this.current;
   }
 
@@ -70,9 +70,9 @@ export class Health {
   }
 
   /** The fields for the status report. A failure takes precedence over recovery progress. */
-  get status(): Pick<StatusParts, "standing" | "reason" | "opening"> {
+  get status(): Pick<StatusParts, "state" | "reason" | "opening"> {
     const opening = this.current === "failed" ? undefined : this.reading;
-    return { standing: this.current, reason: this.why, opening };
+    return { state: this.current, reason: this.why, opening };
   }
 
   /** Records recovery progress. */
@@ -114,14 +114,14 @@ export class Health {
     else this.why = hasConfiguration ? learnerReason : "the group is not known to be active yet";
   }
 
-  set(standing: Standing, reason: string): void {
+  set(state: Standing, reason: string): void {
     if (this.current === "failed") return;
     // A change in the corrupt ranges changes what the node may acknowledge.
-    if (this.current === standing) return this.options.participate(standing === "member");
-    this.current = standing;
+    if (this.current === state) return this.options.participate(state === "member");
+    this.current = state;
     this.why = reason;
-    this.options.ports.trace.emit({ kind: "standing", ...this.at, standing, reason });
-    this.options.participate(standing === "member");
+    this.options.ports.trace.emit({ kind: "standing", ...this.at, standing: state, reason });
+    this.options.participate(state === "member");
   }
 
   /** The directory reached another bootstrap stage. */

@@ -288,7 +288,7 @@ export class Replica {
       voters: () => this.opened.raft.view.voters,
       peers: () => this.identities.supporting(agesVersion),
       send: (to, frame) => links().send(to, group, "control", frame),
-      mayWrite: () => health.standing !== "failed",
+      mayWrite: () => health.state !== "failed",
       writeFailed: (fault) => {
         if (fault instanceof DiskFault && !isFull(fault)) this.opened.store.fail(fault, "write ages");
       },
@@ -377,7 +377,7 @@ export class Replica {
       base: () => this.compactor.base,
       latestHello: (node) => this.identities.latestHello(node),
       send: (to, frame) => links().send(to, group, "bulk", frame),
-      mayWrite: () => health.standing !== "failed",
+      mayWrite: () => health.state !== "failed",
       writeFailed: (error) => void this.checkSnapshotError(error),
       propose: (content, done) => this.leadership.configure(content, done),
     });
@@ -517,14 +517,14 @@ export class Replica {
     const firstCorrupt = this.opened.store.corruptIndexes()[0];
     const intactTo = firstCorrupt === undefined ? Number.POSITIVE_INFINITY : firstCorrupt.first - 1;
     this.runner.step({ type: "participation", now: this.now, participation, intactTo });
-    if (this.options.health.standing === "failed") this.reads.nodeFailed();
+    if (this.options.health.state === "failed") this.reads.nodeFailed();
   }
 
   /** A wiped node still receives new entries. A corrupt one may be unable to apply them. */
   private staleness(): Staleness | undefined {
-    const { standing, reason } = this.options.health;
-    if (standing === "failed" || standing === "damaged") {
-      return { why: `the node is ${standing} (${reason})`, permanent: standing === "failed" };
+    const { state, reason } = this.options.health;
+    if (state === "failed" || state === "damaged") {
+      return { why: `the node is ${state} (${reason})`, permanent: state === "failed" };
     }
     const { view } = this.opened.raft;
     if (view.leader === "") return { why: "it has no leader", permanent: false };

@@ -50,7 +50,7 @@ export interface StatusParts {
   readonly processId: number;
   readonly group: GroupId;
   readonly voters: readonly NodeId[];
-  readonly standing: Standing;
+  readonly state: Standing;
   readonly reason: string;
   readonly opening?: Opening | undefined;
   readonly waitingFor: readonly NodeId[];
@@ -84,7 +84,7 @@ interface StatusSources {
 /** The status fields that need an open log. */
 export function partsOf(
   replica: StatusSources | undefined,
-): Omit<StatusParts, "node" | "processId" | "group" | "voters" | "standing" | "reason" | "opening"> &
+): Omit<StatusParts, "node" | "processId" | "group" | "voters" | "state" | "reason" | "opening"> &
   Partial<Pick<StatusParts, "voters">> {
   const view = replica?.runner.raft.view;
   return {
@@ -111,13 +111,13 @@ export function groupStatus(parts: StatusParts): GroupStatus {
   const intake = view?.intake ?? "open";
   const removed = view?.members !== undefined && !view.members.some(({ node }) => node === parts.node);
   // The reason of a failure must stay visible.
-  const outdated = !removed && parts.standing !== "failed" && parts.outdated === true && view?.leader === "";
+  const outdated = !removed && parts.state !== "failed" && parts.outdated === true && view?.leader === "";
   return {
     id: parts.node,
     group: parts.group,
     cluster: parts.cluster,
     role: view?.role ?? "follower",
-    standing: parts.standing,
+    standing: parts.state,
     term: view?.term ?? 0,
     leader: view?.leader ?? "",
     commitIndex,
@@ -146,7 +146,7 @@ export function groupStatus(parts: StatusParts): GroupStatus {
     lacksBase: parts.completeness?.lacksBase ?? false,
     removed,
     outdated,
-    ready: parts.standing === "member" && view !== undefined && view.leader !== "",
+    ready: parts.state === "member" && view !== undefined && view.leader !== "",
   };
 }
 

@@ -38,7 +38,7 @@ export function eventText(event: TraceEvent): string {
     case "transfer":
       return transferText(event);
     case "standing":
-      return standingText(event);
+      return nodeStateText(event);
     default:
       return rareText(event);
   }
@@ -116,7 +116,7 @@ function transferText({ node, to, change }: TransferEvent): string {
     : `${node} fails to transfer leadership to ${to}`;
 }
 
-function standingText({ node, standing, reason }: StandingEvent): string {
+function nodeStateText({ node, standing, reason }: StandingEvent): string {
   return standing === "member" ? `${node} is a full member again` : `${node} is ${standing}: ${reason}`;
 }
 

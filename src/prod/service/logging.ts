@@ -116,7 +116,7 @@ export class LogRateLimiter {
   }
 }
 
-const standingLevels: { readonly [standing in Standing]: Level } = {
+const nodeStateLevels: { readonly [state in Standing]: Level } = {
   member: "info",
   wiped: "warn",
   damaged: "error",
@@ -165,7 +165,7 @@ function logLineOf(event: TraceEvent, isStopping: boolean): readonly [Level, str
       // Every node of a new group passes through `wiped`, so no data was lost.
       if (event.standing === "wiped" && event.reason === "adopted")
         return ["info", "joined a new group; waiting for its other nodes before voting"];
-      return [standingLevels[event.standing], `node state is now ${event.standing}: ${event.reason}`];
+      return [nodeStateLevels[event.standing], `node state is now ${event.standing}: ${event.reason}`];
     case "timeouts":
       return event.extension === 0
         ? ["info", "the election timeouts are as configured again"]

@@ -191,9 +191,9 @@ describe("session table", () => {
       for (let s = 21; s <= 40; s++) copy.record(1, s, 10 + s);
       for (let s = 1; s <= 40; s++) {
         const known = s > 40 - inFlightMax && s > 12;
-        const standing = { kind: "duplicate", index: 10 + s };
+        const duplicate = { kind: "duplicate", index: 10 + s };
         const tooOld = { kind: "refused", code: "sequence-too-old" };
-        expect(copy.admit(1, s), `${inFlightMax}/${s}`).to.deep.equal(known ? standing : tooOld);
+        expect(copy.admit(1, s), `${inFlightMax}/${s}`).to.deep.equal(known ? duplicate : tooOld);
       }
     }
   });

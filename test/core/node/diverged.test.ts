@@ -117,10 +117,10 @@ describe("a node whose log differs from its leader's", () => {
     trio.cluster.start(wrong);
     const after = trio.run(10);
     // An operator restarts the failed node repeatedly.
-    const standings = after.flatMap((event) =>
+    const states = after.flatMap((event) =>
       event.kind === "recovered" && event.node === wrong ? [event.standing] : [],
     );
-    expect([...new Set(standings)]).to.deep.equal(["failed"]);
+    expect([...new Set(states)]).to.deep.equal(["failed"]);
     const deeds = after.filter(
       (event) =>
         event.node === wrong &&

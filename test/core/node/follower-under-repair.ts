@@ -57,7 +57,7 @@ export class FollowerUnderRepair {
   private readonly waiting: RaftEvent[] = [];
   private readonly failures: string[] = [];
   private stepping = false;
-  private standing: "member" | "damaged" = "member";
+  private state: "member" | "damaged" = "member";
   private committed = -1;
   private reading = false;
 
@@ -73,7 +73,7 @@ export class FollowerUnderRepair {
     const start = { hardState: { term: options.term, votedFor: "" as const }, end, terms };
     this.raft = new Raft(raftConfig(node(0), nodes(3), limits), start, () => 0, new TraceLog(), group);
     this.repair = this.makeRepair();
-    if (store.corruptIndexes().length > 0) this.standing = "damaged";
+    if (store.corruptIndexes().length > 0) this.state = "damaged";
     this.participate();
     this.step({ type: "start", now: this.now });
   }
@@ -135,18 +135,18 @@ export class FollowerUnderRepair {
   // ---- Node state
 
   private hurt(): void {
-    this.standing = "damaged";
+    this.state = "damaged";
     this.participate();
   }
 
   private healed(): void {
-    if (this.standing === "member") return;
-    this.standing = "member";
+    if (this.state === "member") return;
+    this.state = "member";
     this.participate();
   }
 
   private participate(): void {
-    const participation = this.standing === "member" ? "full" : "none";
+    const participation = this.state === "member" ? "full" : "none";
     const first = this.store.corruptIndexes()[0]?.first;
     const intactTo = first === undefined ? Number.POSITIVE_INFINITY : first - 1;
     this.step({ type: "participation", now: this.now, participation, intactTo });
@@ -237,7 +237,7 @@ export class FollowerUnderRepair {
     this.store.read(this.applied + 1, { last: this.committed, bytesMax }, (error, value) => {
       this.reading = false;
       if (error !== undefined) {
-        if (this.standing !== "damaged") this.hurt();
+        if (this.state !== "damaged") this.hurt();
         return;
       }
       for (const entry of value.entries) {
@@ -269,7 +269,7 @@ export class FollowerUnderRepair {
   /** Whether the follower holds, has committed and has applied all of the leader's log. */
   hasAllOf(log: readonly Entry[]): boolean {
     const last = log.length - 1;
-    const whole = this.standing === "member" && this.store.corruptIndexes().length === 0;
+    const whole = this.state === "member" && this.store.corruptIndexes().length === 0;
     return whole && this.applied === last && this.raft.view.lastIndex === last;
   }
 
@@ -298,7 +298,7 @@ export class FollowerUnderRepair {
 
   toString(): string {
     return JSON.stringify({
-      standing: this.standing,
+      state: this.state,
       corruptIndexes: this.store.corruptIndexes(),
       applied: this.applied,
       committed: this.committed,

@@ -69,7 +69,7 @@ describe("the health of a node", () => {
     patient.holes = [];
     patient.tick();
     patient.health.readFailed(2, new LogError("damaged", "records 1 to 2 cannot be read"), "");
-    expect(patient.health.standing).to.equal("member");
+    expect(patient.health.state).to.equal("member");
   });
 
   it("reports the exact terms of repaired records, previously only bounded, while other records are still corrupt", () => {
@@ -81,7 +81,7 @@ describe("the health of a node", () => {
       [1, 1],
       [2, 1],
     ]);
-    expect(patient.health.standing).to.equal("damaged");
+    expect(patient.health.state).to.equal("damaged");
   });
 
   it("rejects reads of a log that differs from its leader's", () => {

@@ -71,7 +71,7 @@ function groupRunning(names: (string | undefined)[], keeping?) {
   run();
   return {
     call,
-    standings: () => running.map((one) => one.group.status().standing),
+    states: () => running.map((one) => one.group.status().standing),
     reason: (at: number) => running[at].group.status().reason,
     reports: () => running.map(({ tasks }) => tasks.failing[0]?.message),
     query: (at: number, input: unknown, program = "") =>
@@ -98,7 +98,7 @@ describe("the programs of a group's members", () => {
     for (const odd of [0, 1, 2])
       for (const name of [undefined, "other"]) {
         const nodes = groupRunning([0, 1, 2].map((at) => (at === odd ? name : "sums")));
-        expect(nodes.standings()).to.deep.equal([0, 1, 2].map((at) => (at === odd ? "failed" : "member")));
+        expect(nodes.states()).to.deep.equal([0, 1, 2].map((at) => (at === odd ? "failed" : "member")));
         expect(nodes.reason(odd)).to.match(
           /belongs to the program sums, but this node runs (no|the) program/,
         );
@@ -121,11 +121,11 @@ describe("the programs of a group's members", () => {
       if (at === 2) expect(nodes.query(0, null, "sums").message).to.match(/has not recorded/);
       nodes.append(1);
       nodes.restart(at, "sums");
-      expect(nodes.standings()).to.deep.equal(["member", "member", "member"]);
+      expect(nodes.states()).to.deep.equal(["member", "member", "member"]);
     }
     expect(jsonOutcome(nodes.query(0, null, "sums"))).to.equal(3);
     nodes.restart(1, "");
-    expect(nodes.standings()).to.deep.equal(["member", "failed", "member"]);
+    expect(nodes.states()).to.deep.equal(["member", "failed", "member"]);
   });
 
   it("are checked when a member installs a snapshot, and the right one then knows the refusals @slow", () => {

@@ -4,14 +4,14 @@ import type { Intake, Standing } from "#core/io/trace";
 import { groupStatus, type StatusParts } from "#core/node/status";
 
 describe("status of a group", () => {
-  const reported = (intake: Intake | undefined, standing: Standing = "member") => {
+  const reported = (intake: Intake | undefined, state: Standing = "member") => {
     const view = intake && { role: "follower", term: 1, leader: "", commitIndex: 3, lastIndex: 3, intake };
     const status = groupStatus({
       node: nodeId("n0"),
       processId: 0,
       group: groupId("g"),
       voters: [nodeId("n0")],
-      standing,
+      state,
       reason: "",
       waitingFor: [],
       cluster: "",
@@ -40,7 +40,7 @@ describe("status of a group", () => {
       const parts = {
         node: nodeId("n1"),
         group: groupId("g"),
-        standing: "wiped",
+        state: "wiped",
         reason: "usual",
         view,
         outdated,

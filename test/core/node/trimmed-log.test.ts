@@ -320,8 +320,8 @@ describe("a group that keeps only the latest part of its log", () => {
     trimmed.run(5);
     expect(trimmed.append(20)).to.equal(20);
     expect(trim()).to.be.at.least(300 + accepted + 40);
-    const standings = cluster.nodes.map((node) => trimmed.groupOf(node).status().standing);
-    expect(standings, "a snapshot that was given up harms no node").to.deep.equal([
+    const states = cluster.nodes.map((node) => trimmed.groupOf(node).status().standing);
+    expect(states, "a snapshot that was given up harms no node").to.deep.equal([
       "member",
       "member",
       "member",

@@ -53,7 +53,7 @@ describe("gRPC on a node's port", function () {
 
   describe("with incomplete requests", () => {
     /** Starts calls until one is refused. Each sends `bytes` and then stalls. */
-    const standing = async (method: string, bytes: Uint8Array): Promise<number> => {
+    const stallUntilRefused = async (method: string, bytes: Uint8Array): Promise<number> => {
       const session = await connected(node.port);
       const calls: RawCall[] = [];
       const refused = (): RawCall | undefined =>
@@ -80,9 +80,9 @@ describe("gRPC on a node's port", function () {
       ["half a batch of a stream", "AppendStream", framed(new Uint8Array(4 * mebibyte - 1), 4 * mebibyte)],
     ] as const)
       it(`buffers 48 MiB for all calls together: ${what} @slow`, async () => {
-        expect(await standing(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
+        expect(await stallUntilRefused(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
         // The closed connection's budget is available again.
-        expect(await standing(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
+        expect(await stallUntilRefused(method, bytes)).to.be.within(48 * mebibyte, 57 * mebibyte);
         const session = await connected(node.port);
         const { status } = await whole(session, "Append", appendOf(new Uint8Array(2 * mebibyte)));
         expect(status).to.equal("0");

@@ -421,7 +421,7 @@ export class PeerIdentities {
     this.store(identity, () => {
       const { self, group, trace } = this.options;
       // The log may list an observer before its stage is saved. It needs no vote, so it stays a member.
-      const standing = this.isObserving ? "member" : standingOf(identity.stage);
+      const standing = this.isObserving ? "member" : nodeStateOf(identity.stage);
       trace.emit({ kind: "standing", node: self, group, standing, reason });
       this.events.announce();
       this.events.stageChanged(identity.stage, reason);
@@ -438,6 +438,6 @@ const order: { readonly [stage in Stage]: number } = { empty: 0, adopted: 1, wip
  * Maps a stage to the node state for the trace and the status. A directory that is not yet active has no
  * vote, so it counts as wiped.
  */
-export function standingOf(stage: Stage): Standing {
+export function nodeStateOf(stage: Stage): Standing {
   return stage === "active" ? "member" : "wiped";
 }

@@ -156,9 +156,9 @@ function ifLost(server: Server, { groups, namespaces }: Snapshot): string {
 }
 
 function readyAdvice({ report }: Server): string {
-  const standing = report?.raft?.standing;
-  if (standing === "failed") return "Read its log. Repair or replace the disk, and restart it.";
-  if (standing === "damaged") return "It fetches intact records from its peers. Check its disk.";
-  if (standing === "wiped") return "Wait until it has caught up, and stop no other member meanwhile.";
+  const state = report?.raft?.standing;
+  if (state === "failed") return "Read its log. Repair or replace the disk, and restart it.";
+  if (state === "damaged") return "It fetches intact records from its peers. Check its disk.";
+  if (state === "wiped") return "Wait until it has caught up, and stop no other member meanwhile.";
   return "If this lasts, read its log.";
 }

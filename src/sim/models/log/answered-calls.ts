@@ -59,7 +59,7 @@ export class AnsweredCalls {
     this.floors.set(group, floor);
     return members.every(
       (member) =>
-        (member.standing === "member" || member.standing === "wiped") &&
+        (member.state === "member" || member.state === "wiped") &&
         (member === leader || member.leader === leader.node) &&
         member.commitIndex >= floor,
     );

@@ -74,15 +74,15 @@ export class Cluster extends MachineKinds {
   }
 
   override addKind(kind: MachineKind): void {
-    const { standings } = this.operator;
+    const { nodeStates } = this.operator;
     super.addKind(kind, {
       restarts: (node) => this.corruptions.get(node)?.restarts(node),
-      ended: (node) => standings.forget(node),
+      ended: (node) => nodeStates.forget(node),
     });
     if (kind.voters === undefined) return;
     const corruption = new DiskCorruption(this.world, {
       ...kind.voters,
-      standings,
+      nodeStates,
       isUp: (node) => this.isUp(node),
       hasStarted: (node) => this.hasStarted(node),
     });
@@ -136,7 +136,7 @@ export class Cluster extends MachineKinds {
 
   /** Whether the machine has started and, if it votes, reports that it is a member of all its groups. */
   isMember(node: NodeId): boolean {
-    return this.corruptions.has(node) ? this.operator.standings.isMember(node) : this.hasStarted(node);
+    return this.corruptions.has(node) ? this.operator.nodeStates.isMember(node) : this.hasStarted(node);
   }
 
   /**

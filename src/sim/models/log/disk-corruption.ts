@@ -62,7 +62,7 @@ interface ReadFault {
 export interface DiskCorruptionOptions {
   readonly groups: readonly GroupId[];
   readonly budget: FaultBudget;
-  readonly standings: NodeStates;
+  readonly nodeStates: NodeStates;
   /** Whether the node's process runs, and whether its start has completed. */
   isUp(node: NodeId): boolean;
   hasStarted(node: NodeId): boolean;
@@ -254,8 +254,8 @@ export class DiskCorruption implements DiskCorrupter {
   isWhole(node: NodeId): boolean {
     const disk = this.disks.get(node);
     if (disk === undefined) return true;
-    const { standings, isUp, hasStarted } = this.options;
-    if (standings.any(node, "damaged") || !this.snapshots.isWhole(node)) return false;
+    const { nodeStates, isUp, hasStarted } = this.options;
+    if (nodeStates.any(node, "damaged") || !this.snapshots.isWhole(node)) return false;
     if (this.readFaults.some((readFault) => readFault.node === node && this.isHiding(readFault)))
       return false;
     const stale = this.staleAt.get(node);

@@ -87,7 +87,7 @@ export class FaultyMinority {
     const committed = Math.max(...this.members.map(({ commitIndex }) => commitIndex));
     const poll = (): void => {
       const member = this.members.find((one) => one.node === node);
-      if (member?.standing === "member" && this.world.hasStarted(node) && member.appliedIndex >= committed)
+      if (member?.state === "member" && this.world.hasStarted(node) && member.appliedIndex >= committed)
         return this.after(restBetween, () => {
           this.workload.avoid?.([]);
           this.next(n + 1);

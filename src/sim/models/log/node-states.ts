@@ -23,15 +23,15 @@ export class NodeStates implements TraceReader {
   }
 
   /** Whether the node reports this state for any of its groups. */
-  any(node: NodeId, standing: Standing): boolean {
-    for (const reported of this.reported.get(node)?.values() ?? []) if (reported === standing) return true;
+  any(node: NodeId, state: Standing): boolean {
+    for (const reported of this.reported.get(node)?.values() ?? []) if (reported === state) return true;
     return false;
   }
 
   /** Whether the node has reported, since its last restart, that it is a member of all its groups. */
   isMember(node: NodeId): boolean {
     const reported = [...(this.reported.get(node)?.values() ?? [])];
-    return reported.length > 0 && reported.every((standing) => standing === "member");
+    return reported.length > 0 && reported.every((state) => state === "member");
   }
 
   /** Whether the node has ever been a member of all its groups, which means that they were formed. */

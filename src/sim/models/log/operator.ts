@@ -30,7 +30,7 @@ export interface OperatorWorld {
  * stops its process, or until the end of the run if the others can work without it.
  */
 export class Operator {
-  readonly standings: NodeStates;
+  readonly nodeStates: NodeStates;
   private readonly world: World<FaultSettings>;
   private readonly cluster: OperatorWorld;
   private seen = 0;
@@ -40,8 +40,8 @@ export class Operator {
   constructor(world: World<FaultSettings>, cluster: OperatorWorld) {
     this.world = world;
     this.cluster = cluster;
-    this.standings = new NodeStates((node) => this.failed(node));
-    world.trace.add(this.standings);
+    this.nodeStates = new NodeStates((node) => this.failed(node));
+    world.trace.add(this.nodeStates);
   }
 
   /** The failed node that is being ignored, if any. */
@@ -70,7 +70,8 @@ export class Operator {
     if (!nodes.includes(node)) return false;
     const others = nodes.filter((other) => other !== node);
     // A group that has not been formed yet waits for all of its nodes.
-    if (others.length < nodesMin - 1 || !others.some((other) => this.standings.isMember(other))) return false;
+    if (others.length < nodesMin - 1 || !others.some((other) => this.nodeStates.isMember(other)))
+      return false;
     this.ignored = { node, generation: this.cluster.generationOf(node) };
     return true;
   }
@@ -86,12 +87,12 @@ export class Operator {
       this.world.trace.fault(ignored, "left-alone", "");
     } else this.ignored = undefined;
     for (const node of this.cluster.machines()) {
-      if (node === this.ignoredNode || !this.standings.any(node, "failed")) continue;
+      if (node === this.ignoredNode || !this.nodeStates.any(node, "failed")) continue;
       this.cluster.restart(node, this.cluster.generationOf(node));
     }
   }
 
   private isHealthy(node: NodeId): boolean {
-    return this.standings.isMember(node) && this.cluster.isWhole(node);
+    return this.nodeStates.isMember(node) && this.cluster.isWhole(node);
   }
 }

@@ -33,8 +33,8 @@ export class Settled {
     return nodes.filter((node) => node === operator.ignoredNode || isOutside(node));
   }
 
-  isIgnoredFailure({ node, standing }: Member): boolean {
-    return standing === "failed" && node === this.cluster.operator.ignoredNode;
+  isIgnoredFailure({ node, state }: Member): boolean {
+    return state === "failed" && node === this.cluster.operator.ignoredNode;
   }
 
   nodesAtEnd(): NodeAtEnd[] {
@@ -46,7 +46,7 @@ export class Settled {
           node: member.node,
           group,
           live: cluster.isUp(member.node) && !cluster.isPaused(member.node) && !this.isIgnoredFailure(member),
-          standing: member.standing,
+          standing: member.state,
           commitIndex: member.commitIndex,
         })),
     );
@@ -59,8 +59,8 @@ export class Settled {
   anyMemberUnavailable(): boolean {
     return this.groups.some((group) =>
       this.members(group).some((member) => {
-        const { node, standing } = member;
-        const isOut = standing === "damaged" || standing === "failed" || member.wiped;
+        const { node, state } = member;
+        const isOut = state === "damaged" || state === "failed" || member.wiped;
         return isOut || !this.cluster.hasStarted(node);
       }),
     );

@@ -133,8 +133,8 @@ export class UnhealedMinority implements Minority {
    * formed.
    */
   private isHealthy(node: NodeId): boolean {
-    const { standings } = this.cluster.operator;
-    return !this.budget.hasLostData(node) && standings.wasMember(node) && !standings.isOut(node);
+    const { nodeStates } = this.cluster.operator;
+    return !this.budget.hasLostData(node) && nodeStates.wasMember(node) && !nodeStates.isOut(node);
   }
 
   /** The free space to leave on a filled disk. */

@@ -15,7 +15,7 @@ function led(all: boolean): Trace {
     .commit(0, 1, 0, true)
     .commit(1, 1, 0, false);
   if (all) trace.commit(2, 1, 0, false);
-  for (const node of [0, 1, 2]) trace.standing(node, "member");
+  for (const node of [0, 1, 2]) trace.nodeState(node, "member");
   for (const node of [1, 2]) {
     const leader = node === 1 || all ? nodeOf(0) : "";
     trace.emit({

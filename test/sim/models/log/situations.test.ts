@@ -122,17 +122,17 @@ describe("rare situations", () => {
         .replicate([1], 1, first)
         .replicate([1], 1, entries)
         .corruption(1, 2, 2)
-        .standing(1, "damaged");
+        .nodeState(1, "damaged");
     const seen = (trace: Watched): string[] => trace.seen.filter((name) => name.startsWith("damage"));
-    expect(seen(corrupt().truncate(1, 2).standing(1, "member"))).to.deep.equal(["damage-cut"]);
-    expect(seen(corrupt().truncate(1, 3).corruption(1, 2, 2, "mended").standing(1, "member"))).to.deep.equal([
-      "damage-mended",
-    ]);
-    const repaired = corrupt().corruption(1, 2, 2, "mended").standing(1, "member").truncate(1, 3);
+    expect(seen(corrupt().truncate(1, 2).nodeState(1, "member"))).to.deep.equal(["damage-cut"]);
+    expect(seen(corrupt().truncate(1, 3).corruption(1, 2, 2, "mended").nodeState(1, "member"))).to.deep.equal(
+      ["damage-mended"],
+    );
+    const repaired = corrupt().corruption(1, 2, 2, "mended").nodeState(1, "member").truncate(1, 3);
     expect(seen(repaired), "it is a member again").to.deep.equal(["damage-mended"]);
     expect(seen(corrupt().truncate(1, 3)), "it is still corrupt").to.deep.equal([]);
     const started = new Watched().recovered(1, lastOf(first), { term: 1, votedFor: "" }, "damaged");
-    expect(seen(started.truncate(1, 0).standing(1, "member"))).to.deep.equal(["damage-cut"]);
+    expect(seen(started.truncate(1, 0).nodeState(1, "member"))).to.deep.equal(["damage-cut"]);
   });
 
   it("have names that the table and the swarm share", () => {

@@ -33,10 +33,10 @@ describe("corruption checkers", () => {
     const harmed = (): Trace => lawful().fault(1, "damage", "g0 1..2 header");
 
     it("fails on corruption that was never injected, whether found at run time or by recovery", () => {
-      expect(lawful().standing(1, "damaged").verdict).to.equal("no-false-corruption");
-      expect(harmed().standing(1, "damaged").verdict).to.equal("none");
+      expect(lawful().nodeState(1, "damaged").verdict).to.equal("no-false-corruption");
+      expect(harmed().nodeState(1, "damaged").verdict).to.equal("none");
       const other = lawful().fault(0, "damage", "g0 1..2 header");
-      expect(other.standing(1, "damaged").verdict).to.equal("no-false-corruption");
+      expect(other.nodeState(1, "damaged").verdict).to.equal("no-false-corruption");
       expect(lawful().recovered(1, end, hard, "damaged").verdict).to.equal("no-false-corruption");
     });
 
@@ -82,7 +82,7 @@ describe("corruption checkers", () => {
     it("holds a wiped node responsible for what it has received since", () => {
       const emptied = (): Trace => lawful().fault(1, "wipe").recovered(1, end, hard, "wiped");
       expect(emptied().corruption(1, 1, 2).verdict).to.equal("no-false-corruption");
-      expect(emptied().standing(1, "damaged").verdict).to.equal("no-false-corruption");
+      expect(emptied().nodeState(1, "damaged").verdict).to.equal("no-false-corruption");
       expect(emptied().fault(1, "damage", "g0 1..2 header").corruption(1, 1, 2).verdict).to.equal("none");
     });
 
@@ -105,15 +105,15 @@ describe("corruption checkers", () => {
     });
 
     it("fails on a node that gives up although no disk operation has failed since its last restart", () => {
-      expect(lawful().standing(1, "failed", "the log differs").violation?.explanation).to.contain(
+      expect(lawful().nodeState(1, "failed", "the log differs").violation?.explanation).to.contain(
         "the log differs",
       );
       const says = (trace: Trace): Trace =>
         trace.emit({ kind: "disk", node: nodeOf(1), group, code: "io", operation: "sync" });
       expect(says(lawful()).verdict).to.equal("no-false-corruption");
       const failed = lawful().fault(1, "io-failed", "sync g0/segment");
-      expect(says(failed).standing(1, "failed").verdict).to.equal("none");
-      expect(failed.fault(1, "crash").standing(1, "failed").verdict).to.equal("no-false-corruption");
+      expect(says(failed).nodeState(1, "failed").verdict).to.equal("none");
+      expect(failed.fault(1, "crash").nodeState(1, "failed").verdict).to.equal("no-false-corruption");
     });
 
     it("fails on a failed start without a disk error, whether or not the disk is corrupt", () => {
@@ -182,7 +182,7 @@ describe("corruption checkers", () => {
       expect(wiped().verdict).to.equal("none");
       expect(wiped().hardState(1, 2, 2).vote(1, 2, 2).verdict).to.equal("wiped-is-silent");
       expect(wiped().role(1, 2, "candidate").verdict).to.equal("wiped-is-silent");
-      expect(wiped().standing(1, "member").verdict).to.equal("wiped-is-silent");
+      expect(wiped().nodeState(1, "member").verdict).to.equal("wiped-is-silent");
       expect(wiped().role(1, 2, "follower").verdict).to.equal("none");
     });
   });
@@ -207,13 +207,13 @@ describe("corruption checkers", () => {
 
   describe("corrupt-node-does-not-ack", () => {
     const corrupt = (): Trace =>
-      lawful().fault(1, "damage", "g0 1..1 body").corruption(1, 1, 1).standing(1, "damaged");
+      lawful().fault(1, "damage", "g0 1..1 body").corruption(1, 1, 1).nodeState(1, "damaged");
 
     it("fails on a node that acknowledges entries at or after a record it knows to be corrupt", () => {
       expect(corrupt().match(1, 1, 0).verdict).to.equal("none");
       expect(corrupt().match(1, 1, 1).verdict).to.equal("corrupt-node-does-not-ack");
       expect(corrupt().match(1, 1, 2).verdict).to.equal("corrupt-node-does-not-ack");
-      expect(corrupt().corruption(1, 1, 1, "mended").standing(1, "member").match(1, 1, 2).verdict).to.equal(
+      expect(corrupt().corruption(1, 1, 1, "mended").nodeState(1, "member").match(1, 1, 2).verdict).to.equal(
         "none",
       );
     });

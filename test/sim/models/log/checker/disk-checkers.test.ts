@@ -61,7 +61,7 @@ describe("honest-sync", () => {
       (trace: Trace): void => {
         trace.emit({ kind: "fault", node: nodeOf(1), fault: "damage", detail: "g0 0..0 sector" });
         trace.disksWhole = whole;
-        trace.standing(1, "damaged").corruption(1, 0, 0, "mended").standing(1, "member");
+        trace.nodeState(1, "damaged").corruption(1, 0, 0, "mended").nodeState(1, "member");
       };
     expect(cutAndSynced({ hasTruncatedData: true, record: undefined }, repaired(false)).verdict).to.equal(
       "none",

@@ -89,7 +89,7 @@ describe("the rules for Raft messages", () => {
   it("allow a refused pre-vote only for a reason", () => {
     function isAccepted({ listIndex = 0, lastIndex = 1, hasVoted = false, veto = false, leader = "" }) {
       const { member, actuals, fail } = memberAs("follower");
-      Object.assign(member, { standing: "member", leader });
+      Object.assign(member, { state: "member", leader });
       member.group.lists.in = () => [{ index: listIndex }];
       const rule = new ValidVote(member, () => 0, fail);
       if (hasVoted) rule.receiving({ type: "request-vote", term: 2, lastIndex: 1, lastTerm: 2 }, "n2");

@@ -188,7 +188,7 @@ export class Trace {
     return this.emit({ kind: "fault", node: nodeOf(node), fault, detail });
   }
 
-  standing(node: number, standing: Standing, reason = "test"): this {
+  nodeState(node: number, standing: Standing, reason = "test"): this {
     return this.emit({ kind: "standing", ...at(node), standing, reason });
   }
 

@@ -82,12 +82,12 @@ export class HonestSync extends ClusterChecker {
     if (event.kind === "truncate" || event.kind === "restored")
       this.wanted.set(this.model.of(event), checksAfterTruncation);
     else if (event.kind === "sync") this.onSync(event);
-    else if (event.kind === "recovered" || event.kind === "standing") this.onStanding(event);
+    else if (event.kind === "recovered" || event.kind === "standing") this.onNodeState(event);
     else if (event.kind === "fault" && dataLossFaults.has(event.fault) && !isHarmless(event))
       this.corrupted.add(event.node);
   }
 
-  private onStanding({ kind, node, group, standing }: RecoveredEvent | StandingEvent): void {
+  private onNodeState({ kind, node, group, standing }: RecoveredEvent | StandingEvent): void {
     const recovered = standing === "member" || standing === "wiped";
     if (recovered && this.corrupted.has(node) && this.disks.isWhole(node)) this.corrupted.delete(node);
     if (kind === "recovered" && recovered && !this.corrupted.has(node)) this.checkTwoVoteCopies(node, group);

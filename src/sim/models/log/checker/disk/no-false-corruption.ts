@@ -23,7 +23,7 @@ export class NoFalseCorruption extends PropertyChecker {
   readonly kinds: readonly TraceKind[] = ["fault", "disk", "damage", "standing", "recovered"];
   private readonly corrupted: CorruptedRecords;
   /** Nodes that have reported a state at least once. */
-  private readonly standing = new Set<NodeId>();
+  private readonly withState = new Set<NodeId>();
   /** Nodes with a failed disk operation since their last restart. */
   private readonly failing = new Set<NodeId | "">();
   private readonly full = new Set<NodeId | "">();
@@ -99,7 +99,7 @@ export class NoFalseCorruption extends PropertyChecker {
   }
 
   private check({ node, group, standing }: StandingEvent | RecoveredEvent, reason: string): void {
-    this.standing.add(node);
+    this.withState.add(node);
     if (standing === "damaged" && !this.corrupted.any(node, group)) {
       this.fail(
         `${node} reports its log of ${group} as corrupt, although its disk was not corrupted`,
@@ -121,7 +121,7 @@ export class NoFalseCorruption extends PropertyChecker {
         !live ||
         standing === "member" ||
         this.corrupted.mayHaveSilentLoss(node) ||
-        !this.standing.has(node)
+        !this.withState.has(node)
       )
         continue;
       this.failLiveness(

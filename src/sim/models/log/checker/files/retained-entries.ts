@@ -76,7 +76,7 @@ export class RetainedEntries extends ClusterChecker {
       const { startIndex, lastCorruption, soundFrom } = this.factsOf(follower);
       if (lastCorruption === undefined || lastCorruption.at < downSince || startIndex < soundFrom) continue;
       for (const [member, log] of this.logs) {
-        const isAvailable = member.standing === "member" && !member.wiped && !this.downSince.has(member);
+        const isAvailable = member.state === "member" && !member.wiped && !this.downSince.has(member);
         if (member.group === follower.group && isAvailable && hasIntactSnapshot(log, startIndex))
           this.sources.set(follower, member);
       }

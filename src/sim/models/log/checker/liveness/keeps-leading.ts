@@ -41,7 +41,7 @@ export class KeepsLeading extends ClusterChecker {
   private hears(member: Member, leader: Member, at: Micros): boolean {
     const { troubles } = this;
     return (
-      member.standing === "member" &&
+      member.state === "member" &&
       member.leader === leader.node &&
       member.term === leader.term &&
       at - member.matchedAt <= answeredWithin &&

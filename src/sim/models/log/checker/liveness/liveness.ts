@@ -69,7 +69,7 @@ export class Liveness extends ClusterChecker {
   private describe(member: Member): string {
     if (this.down.has(member.node)) return `${member.node} is down`;
     return (
-      `${member.node} (${member.standing}) in term ${member.term}: ${this.lastRole.get(member) ?? "no role yet"}, ` +
+      `${member.node} (${member.state}) in term ${member.term}: ${this.lastRole.get(member) ?? "no role yet"}, ` +
       `log to ${member.lastIndex}, synced to ${member.syncedIndex}, committed to ${member.commitIndex}`
     );
   }

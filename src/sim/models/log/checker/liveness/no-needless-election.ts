@@ -58,7 +58,7 @@ export class NoNeedlessElection extends ClusterChecker {
     const leader = member.group.member(before.leader);
     if (leader === member || at - before.since < quietFor) return;
     if (leader.role !== "leader" || leader.term !== before.term || at - leader.roleSince < quietFor) return;
-    if (leader.standing !== "member" || member.standing !== "member") return;
+    if (leader.state !== "member" || member.state !== "member") return;
     if (!this.wasQuiet(leader.node, member.node, at)) return;
     this.failLiveness(
       `${member.node} campaigns in ${event.group} although ${leader.node} leads, with no fault between them`,

@@ -28,7 +28,7 @@ export function forgetNode(
 export class Member {
   readonly node: NodeId;
   readonly group: GroupModel;
-  standing: Standing = "wiped";
+  state: Standing = "wiped";
   role: Role = "follower";
   /** Its leader according to its last role event, or "" for none. */
   leader: NodeId | "" = "";
@@ -194,7 +194,7 @@ export class Member {
    * A restart. The log is what was recovered, which may be an older version if a truncation was not durable.
    */
   recover(event: RecoveredEvent): void {
-    this.standing = event.standing;
+    this.state = event.standing;
     if (event.directory !== undefined) this.directories.identify(event.directory);
     this.role = "follower";
     this.leader = "";
@@ -404,7 +404,7 @@ export class ClusterModel implements Checker {
         this.of(event).restore(event);
         break;
       case "standing":
-        this.of(event).standing = event.standing;
+        this.of(event).state = event.standing;
         break;
       case "damage":
         this.of(event).noteCorruption(event);

@@ -44,6 +44,6 @@ export class WriteModes implements Checker {
 
   /** Whether the member is a full member and would accept client appends as leader. */
   isWritable(member: Member): boolean {
-    return member.standing === "member" && this.of(member)?.intake === "open";
+    return member.state === "member" && this.of(member)?.intake === "open";
   }
 }

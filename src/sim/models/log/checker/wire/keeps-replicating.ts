@@ -93,7 +93,7 @@ export class KeepsReplicating implements MessageRule {
   private mayBeUnableToRead(): boolean {
     const { disk, path } = this.log;
     return (
-      this.member.standing === "damaged" ||
+      this.member.state === "damaged" ||
       disk.filesDeletedExternally ||
       Number.isFinite(disk.freeBytesAt(path))
     );

@@ -83,7 +83,7 @@ export class ValidVote implements MessageRule {
   private isUnobjectionable(request: PreVote): boolean {
     const { member } = this;
     return (
-      (member.standing === "member" || member.standing === "wiped") &&
+      (member.state === "member" || member.state === "wiped") &&
       !member.hasCorruptRange &&
       member.leader === "" &&
       member.role !== "candidate" &&

@@ -25,10 +25,10 @@ describe("uses-latest-membership", () => {
   });
 
   it("exempts a corrupt node until it is repaired, also if its disk fails first", () => {
-    const verdictAfter = (...standings: string[]) => {
+    const verdictAfter = (...states: string[]) => {
       const trace = obeying(-1).fault(1, "damage", "g0 1..1 header").fault(1, "io-failed");
       trace.emit({ kind: "disk", node: nodeOf(1), group, code: "io", operation: "write snapshot" });
-      for (const standing of standings) trace.standing(1, standing);
+      for (const state of states) trace.nodeState(1, state);
       return trace.role(1, 1, "follower").verdict;
     };
     expect(verdictAfter("damaged", "failed")).to.equal("none");
