@@ -4,7 +4,7 @@ import { streamsWithProgress } from "#sim/models/stream/streams";
 import { bookieScenario } from "./support/service-scenario.ts";
 
 /**
- * Machines restart and pause only occasionally, so most operations on streams succeed, and an undisturbed proxy
+ * Machines restart and pause only occasionally, so most operations on streams succeed, and a fault-free proxy
  * must keep acknowledging records.
  */
 export const streamOperations: Scenario = bookieScenario({

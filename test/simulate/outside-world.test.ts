@@ -49,7 +49,7 @@ describe("the outside world of a simulation", () => {
     expect(runs[1].timeline.find(({ kind }) => kind === "http")).to.include({ to: api, path: "/a?b" });
   });
 
-  it("runs and disturbs hosts with any DNS name", async () => {
+  it("runs hosts with any DNS name, and injects faults into them", async () => {
     const names = ["order-service", `${"a".repeat(63)}.eu-west-1.test`, "constructor", "n0", "client0"];
     const { runs } = await run({
       hosts: Object.fromEntries(

@@ -36,7 +36,7 @@ export class Summary {
     "Rare situations (count, share of the runs)",
     situations,
   );
-  readonly disturbances: Counts<NemesisFault> = new Counts(
+  readonly nemesisFaults: Counts<NemesisFault> = new Counts(
     "Nemesis faults (injections, share of the runs in which they were enabled)",
     faultDescriptions,
   );
@@ -48,7 +48,7 @@ export class Summary {
 
   add(result: RunResult): void {
     this.situations.add(result.situations, this.scenario.reaches ?? []);
-    this.disturbances.add(result.disturbances, enabledFaults(result));
+    this.nemesisFaults.add(result.disturbances, enabledFaults(result));
     this.medians.add(result);
     this.seeds += 1;
     this.acked += result.acked;
@@ -72,7 +72,7 @@ export class Summary {
 
   /** Rare situations that were never reached and faults that were never injected, given enough seeds. */
   get missed(): readonly string[] {
-    return this.seeds < coverageSeedsMin ? [] : [...this.situations.missing, ...this.disturbances.missing];
+    return this.seeds < coverageSeedsMin ? [] : [...this.situations.missing, ...this.nemesisFaults.missing];
   }
 
   /** The medians that are below the floor, given enough seeds. */
@@ -103,7 +103,7 @@ export class Summary {
       eventsPerSecond: rate(this.events, wallMs),
       faults: this.faultCounts,
       situations: this.situations.json,
-      disturbances: addAliasKeys(this.disturbances.json, true),
+      disturbances: addAliasKeys(this.nemesisFaults.json, true),
       missed: this.missed,
       medians: this.medians.json,
       belowFloor: this.belowFloor,

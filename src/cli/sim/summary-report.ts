@@ -31,7 +31,7 @@ export function summaryReport(summary: Summary, args: SimArguments, wallMs: numb
   if (args.settings || checksCoverage)
     lines.push("", ...wrapped("Faults: ", faultsText(summary.faultCounts)));
   if (args.settings || checksCoverage)
-    lines.push(...summary.situations.lines(), ...summary.disturbances.lines());
+    lines.push(...summary.situations.lines(), ...summary.nemesisFaults.lines());
   const { missed, belowFloor } = summary;
   if (missed.length > 0) lines.push("", `Never reached in ${count(seeds, "seed")}: ${missed.join(", ")}`);
   if (belowFloor.length > 0) lines.push("", `The median seed is below the floor: ${belowFloor.join("; ")}`);

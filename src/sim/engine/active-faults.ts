@@ -70,7 +70,7 @@ export class ActiveFaults implements Checker {
   }
 
   /** Like `quietSince`, for any number of processes and all links between them. */
-  undisturbedSince(processes: readonly string[]): Micros {
+  faultFreeSince(processes: readonly string[]): Micros {
     let since = 0;
     for (const [at, one] of processes.entries()) {
       since = Math.max(since, this.quietAt(one));

@@ -251,7 +251,7 @@ export class Machines {
   }
 
   /** @param from a machine or a client. */
-  disturbRequest(from: string, fault: RequestFault): void {
+  injectRequestFault(from: string, fault: RequestFault): void {
     const process = this.world.processes.find(({ id }) => id === from);
     const { delay } = fault;
     const kind = delay === "lost" ? "request-lost" : "request-delayed";

@@ -215,7 +215,7 @@ export class Nemesis<Hosts extends MachineKinds = MachineKinds> implements Fault
   }
 
   disturbRequest(from: string, fault: RequestFault): void {
-    if (!this.ended) this.cluster.disturbRequest(from, fault);
+    if (!this.ended) this.cluster.injectRequestFault(from, fault);
   }
 
   slowDisk(node: NodeId, factor: number): void {

@@ -86,7 +86,6 @@ export class ServiceRun implements RunningService {
     const draw: ServiceWorld["draw"] = (stream, key) => world.random.draw(`service(${stream})`, key);
     const faults = new ActiveFaults();
     if (scenario.createService !== undefined) world.trace.add(faults);
-    const undisturbedSince = (processes: readonly string[]): Micros => faults.undisturbedSince(processes);
     const controls: Pick<ServiceWorld, "diskOf" | "restart" | "shutDown"> = {
       shutDown: (node, exited) =>
         cluster.shutDown(node, () =>
@@ -108,7 +107,7 @@ export class ServiceRun implements RunningService {
       clients,
       hasLargeState: world.settings["load.largeState"] > 0,
       isIdle: () => !this.isFinished && (this.isQuiet || world.scheduler.now < faults.idleUntil),
-      undisturbedSince,
+      undisturbedSince: (processes) => faults.faultFreeSince(processes),
     };
     this.service = scenario.createService?.(serviceWorld);
     this.wrongClocks = new WrongClocks(serviceWorld, () => this.isFinished);

@@ -50,17 +50,17 @@ describe("distribution schedule", () => {
   });
 });
 
-interface Disturbance {
+interface Fault {
   readonly afterMs: number;
   readonly bookie: number;
   readonly what: "kill" | "power" | "restart" | "recover";
 }
 
-const disturbances = fc.array(
+const faults = fc.array(
   fc.record({
     afterMs: fc.integer({ min: 0, max: 30 }),
     bookie: fc.nat({ max: 4 }),
-    what: fc.constantFrom<Disturbance["what"]>("kill", "power", "restart", "restart", "recover"),
+    what: fc.constantFrom<Fault["what"]>("kill", "power", "restart", "restart", "recover"),
   }),
   { maxLength: 8 },
 );
@@ -70,7 +70,7 @@ describe("ledger recovery under faults", function () {
   it("never loses an acknowledged entry @slow", () => {
     let kept = 0;
     fc.assert(
-      fc.property(quorums, disturbances, fc.nat({ max: 1_000 }), (sizes, plan, seed) => {
+      fc.property(quorums, faults, fc.nat({ max: 1_000 }), (sizes, plan, seed) => {
         const cluster = new LedgerCluster(5, seed, { "network.reset": 0.01, "network.slow": 0.1 });
         const writer = cluster.create(cluster.client({ addTimeout: 500_000, readTimeout: 500_000 }), sizes);
         const acknowledged: number[] = [];

@@ -10,7 +10,7 @@ function simulate(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
   const scenario: Scenario = {
     ...calm,
     name: "late",
-    summary: "one disturbance alone",
+    summary: "one fault alone",
     nodes: [nodes],
     duration: 20 * second,
     disturbances,

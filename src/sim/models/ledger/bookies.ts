@@ -245,7 +245,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const isSlowed = this.isLookingUp || this.hasFailed || isFull || isSmall;
     if (isSlowed) this.slowedAt = world.now();
     if (isSlowed || node.notReady.length > 0 || this.isReadOnly || node.isLeaving)
-      clientFaults.disturb(machine);
+      clientFaults.noteFault(machine);
     const calmFor = world.now() - Math.max(this.slowedAt, world.undisturbedSince([machine]));
     this.connections = this.connections.filter(({ isOpen }) => isOpen);
     // A journal that has run out of space looks for more once per second.
@@ -283,7 +283,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   sending(frame: Uint8Array, request: BookieRequest, response: BookieResponse): Uint8Array {
     const { status } = response;
     if (status === "ETOOMANYREQUESTS" || status === "EIO" || status === "EREADONLY")
-      this.options.clientFaults.disturb(this.machine);
+      this.options.clientFaults.noteFault(this.machine);
     let sent = frame;
     for (const observer of this.options.observers)
       sent = observer.sending?.(this, frame, request, response) ?? sent;

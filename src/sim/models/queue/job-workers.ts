@@ -70,14 +70,14 @@ export class SupervisedWorker {
       this.stopping += 1;
       process.after(0, () => worker.stop());
     };
-    this.disturb(process);
+    this.scheduleFault(process);
   }
 
   stop(): void {
     this.stopCurrent();
   }
 
-  private disturb(process: QueueProcess): void {
+  private scheduleFault(process: QueueProcess): void {
     const { dice } = process;
     process.after(dice.between(100, 900) * millisecond, () => {
       if (this.run.isFinished()) return;
@@ -85,7 +85,7 @@ export class SupervisedWorker {
       else if (dice.oneIn(16)) this.stop();
       else {
         if (this.stalls.strikes()) process.stall(dice.between(100 * millisecond, 3 * second));
-        return this.disturb(process);
+        return this.scheduleFault(process);
       }
       this.start();
     });

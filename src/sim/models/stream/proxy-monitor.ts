@@ -11,7 +11,7 @@ import { decodeText } from "./stream-formats.ts";
 import { originText, recordName, type StreamModel } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
 
-/** How long an undisturbed owner may take for a write. */
+/** How long a fault-free owner may take for a write. */
 const writeWithin: Micros = 4 * second;
 /** Each roll that a write waits for adds this many. The streams of a proxy may have to roll in turn. */
 const roundTripsPerRoll = 20;
@@ -187,7 +187,7 @@ export class ProxyMonitor {
     });
   }
 
-  /** While an ack quorum of bookies is undisturbed, no roll, takeover or first write fails for lack of bookies. */
+  /** While an ack quorum of bookies is fault-free, no roll, takeover or first write fails for lack of bookies. */
   private checkShortage(one: PendingWrite, error: Error): void {
     let cause: unknown = error;
     while (cause instanceof Error && !(cause instanceof LedgerFault)) cause = cause.cause;

@@ -187,7 +187,7 @@ function read(process: StreamProcess, clients: Waiting[]): void {
  */
 export const streams: CreateService = (world) => new Streams(world, false);
 
-/** Also checks that undisturbed proxies make progress. The scenario must not fill disks or stall links. */
+/** Also checks that fault-free proxies make progress. The scenario must not fill disks or stall links. */
 export const streamsWithProgress: CreateService = (world) => new Streams(world, true);
 
 /** The same, with clients that do not have a stalled owner deposed, which would hide that its writer fails. */

@@ -20,7 +20,7 @@ export interface DiskHistory {
  */
 export class ClientFaults {
   private readonly world: ServiceWorld;
-  private readonly disturbedAt = new Map<string, Micros>();
+  private readonly lastFaultAt = new Map<string, Micros>();
   private readonly disks = new Map<string, DiskHistory>();
   private readonly nodes = new Map<BookieId, string>();
   private readonly disconnected = new Set<string>();
@@ -47,7 +47,7 @@ export class ClientFaults {
     else if (fault === "crash")
       Object.assign(disk, { hadError: false, wasFull: disk.isFull || disk.isSmall });
     else if (fault !== "metadata-cut" && fault !== "corrupt-response") return;
-    this.disturb(node);
+    this.noteFault(node);
   }
 
   diskOf(node: string): DiskHistory {
@@ -60,23 +60,23 @@ export class ClientFaults {
   follow(node: string, metadata: Metadata, bookie?: BookieId): void {
     if (bookie !== undefined) this.nodes.set(bookie, node);
     this.disconnected.delete(node);
-    this.disturb(node);
+    this.noteFault(node);
     metadata.onSession((state) => {
       if (state === "connected") this.disconnected.delete(node);
       else this.disconnected.add(node);
-      this.disturb(node);
+      this.noteFault(node);
     });
   }
 
-  disturb(node: string): void {
-    this.disturbedAt.set(node, this.world.now());
+  noteFault(node: string): void {
+    this.lastFaultAt.set(node, this.world.now());
   }
 
   /** Since when these processes, the metadata servers and the links between them have been calm. */
   calmSince(processes: readonly string[]): Micros {
     if (processes.some((node) => this.disconnected.has(node) || this.diskOf(node).isFull))
       return Number.POSITIVE_INFINITY;
-    const own = processes.map((node) => this.disturbedAt.get(node) ?? 0);
+    const own = processes.map((node) => this.lastFaultAt.get(node) ?? 0);
     return Math.max(...own, this.world.undisturbedSince([...processes, ...this.servers]));
   }
 

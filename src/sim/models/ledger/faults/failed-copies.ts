@@ -43,7 +43,7 @@ export class FailedCopies implements BookieObserver {
         : state === "IN_RECOVERY" && this.failsWriteBack(ledgerId);
     if (!fails) return undefined;
     this.fault.struck(machine, `ledger ${ledgerId}`);
-    clientFaults.disturb(machine);
+    clientFaults.noteFault(machine);
     return encodeResponse({ ...response, status: "EIO" });
   }
 

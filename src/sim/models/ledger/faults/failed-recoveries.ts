@@ -47,7 +47,7 @@ export class FailedRecoveries implements BookieObserver {
       if (taken) this.fault.struck(machine, `ledger ${ledgerId}`);
     }
     if (now >= (this.endsAt.get(ledgerId) ?? 0)) return undefined;
-    clientFaults.disturb(machine);
+    clientFaults.noteFault(machine);
     return encodeResponse({ ...response, status: "EIO", body: undefined });
   }
 

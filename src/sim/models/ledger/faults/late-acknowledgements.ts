@@ -60,7 +60,7 @@ export class LateAcknowledgements implements BookieObserver {
     response: BookieResponse,
   ): Uint8Array | undefined {
     if (request.type !== "add" || !this.failing.delete(keyOf(bookie, request))) return undefined;
-    this.workload.clientFaults.disturb(bookie.machine);
+    this.workload.clientFaults.noteFault(bookie.machine);
     return encodeResponse({ ...response, status: "EIO" });
   }
 
@@ -102,7 +102,7 @@ export class LateAcknowledgements implements BookieObserver {
     const release = (): void => {
       this.held.delete(ledgerId);
       if (isDeferred) this.failing.add(keyOf(bookie, request));
-      clientFaults.disturb(machine);
+      clientFaults.noteFault(machine);
       respond();
     };
     const poll = (): void => {

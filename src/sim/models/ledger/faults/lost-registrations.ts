@@ -23,7 +23,7 @@ export class LostRegistrations implements BookieObserver {
     cluster.world.at(cluster.world.now() + 100 * millisecond, () => {
       if (cluster.singleTree.view(path) === undefined || !this.fault.occurs()) return;
       this.fault.struck(machine);
-      clientFaults.disturb(machine);
+      clientFaults.noteFault(machine);
       cluster.singleTree.write(0n, { op: "delete", path, version: anyVersion });
     });
   }

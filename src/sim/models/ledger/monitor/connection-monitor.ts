@@ -26,7 +26,7 @@ import {
 } from "../workload/protocol-v2.ts";
 import type { BookieMonitor } from "./bookie-monitor.ts";
 
-/** An undisturbed bookie responds within this time. */
+/** A fault-free bookie responds within this time. */
 const respondsWithin: Micros = 1_500 * millisecond;
 
 /** The bookie process that has accepted a connection. */

@@ -14,7 +14,7 @@ const observationDelayMax: Micros = 2 * second;
 
 /**
  * Checks time limits during faults. A limit runs only while a server, its leader and enough others for a
- * majority are undisturbed.
+ * majority are fault-free.
  */
 export class ProgressChecker implements Checker {
   readonly name = "metadata-progress";

@@ -11,7 +11,7 @@ import type { VoterList } from "../model/voter-lists.ts";
 /** A leader notices within this time that a node is down, even if the network duplicates its last frames. */
 const noticedWithin: Micros = 5 * second;
 /** How long the leader must have led without faults for that. */
-const undisturbedFor: Micros = 2 * second;
+const faultFreeFor: Micros = 2 * second;
 
 /**
  * A leader changes the membership one step at a time. It has committed an entry of its own term and the
@@ -69,8 +69,8 @@ export class ValidMembershipChange extends ClusterChecker {
     if (!faults.isDown(node) || at - crashedAt < noticedWithin) return false;
     // It has never responded to this leader.
     if (crashedAt < leader.roleSince) return true;
-    const undisturbed = [faults.undisturbedSince([leader.node]), faults.quietBetween(leader.node, node)];
-    return at - Math.max(leader.roleSince, ...undisturbed) >= undisturbedFor;
+    const faultFree = [faults.faultFreeSince([leader.node]), faults.quietBetween(leader.node, node)];
+    return at - Math.max(leader.roleSince, ...faultFree) >= faultFreeFor;
   }
 
   private fail({ node, group, term }: AppendEvent, how: string, explanation: string): void {
