@@ -16,7 +16,7 @@ const limits = { entryBodyBytesMax: 1_024, appendEntriesMax: 1, appendBytesMax: 
 function answerTo(request: ClientRequest): ClientResponse {
   const { requestId } = request;
   if (request.type === "client-hello") {
-    const self = { node: nodeId("n0"), group: groupId("default"), cluster: "", incarnation: "" };
+    const self = { node: nodeId("n0"), group: groupId("default"), cluster: "", directoryId: "" };
     return respondToHello(request, { ...self, limits, ...noLeader });
   }
   if (request.type === "ping") return { type: "pong", requestId };

@@ -205,7 +205,7 @@ export interface ServerHello {
   /** 32 hex digits; empty until the group is bootstrapped. */
   readonly cluster: string;
   /** The id of the node's directory. */
-  readonly incarnation: string;
+  readonly directoryId: string;
   /** The leader that the node knows of; empty when it knows none. */
   readonly leader: NodeId | "";
   readonly leaderAddress: Address;
@@ -393,7 +393,7 @@ export interface ServerIdentity extends LeaderHint {
   readonly node: NodeId;
   readonly group: GroupId;
   readonly cluster: string;
-  readonly incarnation: string;
+  readonly directoryId: string;
   readonly limits: ServerLimits;
   readonly nodes?: readonly NodeAddress[];
 }

@@ -141,7 +141,7 @@ function encodeFault(w: ByteWriter, m: Fault, version: number): void {
 }
 
 function encodeServerHello(w: ByteWriter, m: ServerHello): void {
-  w.u8(m.version).ascii(m.node).ascii(m.group).ascii(m.cluster).ascii(m.incarnation);
+  w.u8(m.version).ascii(m.node).ascii(m.group).ascii(m.cluster).ascii(m.directoryId);
   w.ascii(m.leader).ascii(m.leaderAddress);
   const { entryBodyBytesMax, appendEntriesMax, appendBytesMax, inFlightMax } = m.limits;
   w.u32(entryBodyBytesMax).u32(appendEntriesMax).u32(appendBytesMax).u32(inFlightMax);
@@ -224,7 +224,7 @@ function decodeServerHello(r: ByteReader, requestId: number): ServerHello {
     node: node(r),
     group: groupOf(r),
     cluster: r.ascii(idBytesMax),
-    incarnation: r.ascii(idBytesMax),
+    directoryId: r.ascii(idBytesMax),
     leader: nodeOrNone(r),
     leaderAddress: r.ascii(addressBytesMax),
     limits: {

@@ -201,7 +201,7 @@ export class ClientConnection implements ConnectionEvents {
       node: this.config.self,
       group: group.group,
       cluster,
-      incarnation: directoryId,
+      directoryId,
       ...this.leaderHint(group),
       limits: { entryBodyBytesMax, appendEntriesMax, appendBytesMax, inFlightMax },
       nodes: group.nodes,

@@ -134,7 +134,7 @@ export class Replica {
       recovered: this.opened.recovered.meta,
       send: (to, lane, frame, rest) => links().send(to, group, lane, frame, rest),
       isConnectedTo: (peer, directory) => links().reached(peer, group, "control") === directory,
-      directoryIdOf: (peer) => this.identities.latestHello(peer)?.incarnation,
+      directoryIdOf: (peer) => this.identities.latestHello(peer)?.directoryId,
       peers: () => this.identities.peers,
       events: {
         committed: (index) => {
@@ -186,7 +186,7 @@ export class Replica {
     };
     return new PeerIdentities(options, {
       stageChanged: (_stage, reason) => health.stageChanged(reason),
-      peerChanged: ({ from: peer, incarnation: directory, listed }) => {
+      peerChanged: ({ from: peer, directoryId: directory, listed }) => {
         runner.step({ type: "greeted", now: this.now, peer, directory, listed: listed !== undefined });
         this.options.linksChanged();
       },

@@ -14,7 +14,7 @@ export interface Opening {
 
 /** A node's status for one group, used by clients (NodeStatus), health checks and metrics. */
 export interface GroupStatus extends NodeStatus {
-  readonly incarnation: string;
+  readonly directoryId: string;
   /** The format version of its directory; 0 until the log is open. */
   readonly format: number;
   /** The reason for the node state (`standing`). */
@@ -55,7 +55,7 @@ export interface StatusParts {
   readonly opening?: Opening | undefined;
   readonly waitingFor: readonly NodeId[];
   readonly cluster: string;
-  readonly incarnation: string;
+  readonly directoryId: string;
   readonly format?: number;
   /** Absent until the log is open. */
   readonly view: RaftView | undefined;
@@ -91,7 +91,7 @@ export function partsOf(
     ...(view !== undefined && { voters: view.voters }),
     waitingFor: replica?.identities.unheard() ?? [],
     cluster: replica?.identities.cluster ?? "",
-    incarnation: replica?.identities.directoryId ?? "",
+    directoryId: replica?.identities.directoryId ?? "",
     format: replica?.identities.format ?? 0,
     view,
     appliedIndex: replica?.commitLog.appliedIndex ?? -1,
@@ -128,7 +128,7 @@ export function groupStatus(parts: StatusParts): GroupStatus {
     intake,
     voters: parts.voters,
     pid: parts.processId,
-    incarnation: parts.incarnation,
+    directoryId: parts.directoryId,
     format: parts.format ?? 0,
     reason: removed ? removedReason(parts) : outdated ? outdatedReason(parts) : parts.reason,
     opening: parts.opening,

@@ -333,7 +333,7 @@ export class LogFiles {
   header(segment: Segment, generation: number, previous: LogEnd, syncedPosition: number): Uint8Array {
     const { cluster, group, node, directoryId, voters } = this.identity;
     const { number, size: fileBytes } = segment;
-    const owner = { cluster, group, node, incarnation: directoryId, voters };
+    const owner = { cluster, group, node, directoryId, voters };
     return encodeSegmentHeader(
       { number, generation, previous, syncedPosition, fileBytes, ...owner },
       this.seed,

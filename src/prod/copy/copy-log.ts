@@ -16,7 +16,7 @@ export interface CopyTarget {
   readonly root: string;
   /** The log's directory within it. */
   readonly name: string;
-  /** The copy's identity. Its directory id (`incarnation`) always differs from the source's. */
+  /** The copy's identity. Its directory id always differs from the source's. */
   readonly identity: Pick<Identity, "cluster" | "node" | "voters" | "stage"> & Partial<Identity>;
   /** The last index to copy. */
   readonly last: number;
@@ -32,7 +32,7 @@ export interface CopyTarget {
 
 export interface Copied {
   /** The copy's directory id. */
-  readonly incarnation: string;
+  readonly directoryId: string;
   /** The group's members according to the copied log; undefined if it has no membership entry. */
   readonly members: readonly Member[] | undefined;
 }
@@ -117,7 +117,7 @@ export async function copyLog(log: LogSource, target: CopyTarget): Promise<void>
       for (const entry of entries) members = membersOf(entry) ?? members;
       end = await copy.append(entries);
     });
-    const contents = ending?.({ incarnation: directoryId, members }) ?? [];
+    const contents = ending?.({ directoryId, members }) ?? [];
     if (contents.length > 0)
       end = await copy.append(encodeEntries(end, target.termAfter?.(end.term) ?? end.term + 1, contents));
     await copy.finish({ committed: target.committed ?? end.index, term: end.term }, identity);

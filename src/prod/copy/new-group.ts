@@ -132,10 +132,10 @@ export async function makeNewGroup(
     };
     const name = unfinishedName(location);
     const { voters } = log.identity;
-    const ending = ({ incarnation, members }: Copied): readonly EntryContent[] =>
+    const ending = ({ directoryId, members }: Copied): readonly EntryContent[] =>
       firstEntries(
         restore,
-        membersOfNew({ node, address: "", directory: incarnation }, members ?? voters.map(learner)),
+        membersOfNew({ node, address: "", directory: directoryId }, members ?? voters.map(learner)),
       );
     const termAfter = (lastTerm: number): number => firstTerm(restore, lastTerm);
     await copyLog(log, { root: location.root, name, identity, last, ending, termAfter, small: false });

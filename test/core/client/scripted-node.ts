@@ -77,7 +77,7 @@ export class ScriptedNode implements FakePeer {
       if (!this.greets) return undefined;
       return respondToHello(
         { ...request, versionHigh: Math.min(request.versionHigh, this.version) },
-        { node, group, cluster, incarnation: "", limits, nodes, ...hint },
+        { node, group, cluster, directoryId: "", limits, nodes, ...hint },
       );
     }
     if (request.type === "ping") {

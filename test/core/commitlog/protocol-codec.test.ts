@@ -67,7 +67,7 @@ const self = {
   node: nodeId("n0"),
   group: groupId("g0"),
   cluster: "c1",
-  incarnation: "i",
+  directoryId: "i",
   leader: nodeId("n1"),
   leaderAddress: "h:1",
   limits: { entryBodyBytesMax: 1, appendEntriesMax: 2, appendBytesMax: 3, inFlightMax: 4 },

@@ -40,7 +40,7 @@ export const goldenResponses: { readonly [name: string]: ClientResponse } = {
     node: nodeId("n0"),
     group: groupId("g0"),
     cluster: "0123456789abcdef0123456789abcdef",
-    incarnation: "0011223344556677",
+    directoryId: "0011223344556677",
     leader: nodeId("n1"),
     leaderAddress: "127.0.0.1:40912",
     limits: {

@@ -48,7 +48,7 @@ function forgeLastEntry(trio: Trio, node: NodeId, of: GroupId): void {
   const { tree } = trio.cluster.diskOf(node);
   const map = LogMap.of(tree, of);
   if (map === undefined) throw new Error("the node has a log");
-  const seed = directorySeed(incarnationOf(trio, node));
+  const seed = directorySeed(directoryIdOf(trio, node));
   const last = map.frames.filter(({ header }) => header.count > 0).pop();
   if (last === undefined || last.header.payloadBytes !== recordHeaderBytes)
     throw new Error("it ends with a no-op");
@@ -68,7 +68,7 @@ function forgeLastEntry(trio: Trio, node: NodeId, of: GroupId): void {
 /** Makes the directory forget the commit index, as if the node had been killed before it learned it. */
 function forgetCommitted(trio: Trio, node: NodeId, of: GroupId): void {
   const map = LogMap.of(trio.cluster.diskOf(node).tree, of);
-  const seed = directorySeed(incarnationOf(trio, node));
+  const seed = directorySeed(directoryIdOf(trio, node));
   map?.slots.forEach((record, slot) => {
     if (record === undefined) return;
     const { sequence, meta, lastTruncation } = record;
@@ -76,7 +76,7 @@ function forgetCommitted(trio: Trio, node: NodeId, of: GroupId): void {
   });
 }
 
-function incarnationOf(trio: Trio, node: NodeId): string {
+function directoryIdOf(trio: Trio, node: NodeId): string {
   const file = trio.cluster
     .diskOf(node)
     .tree.files()

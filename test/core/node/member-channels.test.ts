@@ -8,7 +8,7 @@ const hello = {
   versionLow: 1,
   versionHigh: 1,
   cluster,
-  incarnation: "b".repeat(16),
+  directoryId: "b".repeat(16),
   stage: "active",
   entryBodyBytesMax: 1,
   voters: [],

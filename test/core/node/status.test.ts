@@ -15,7 +15,7 @@ describe("status of a group", () => {
       reason: "",
       waitingFor: [],
       cluster: "",
-      incarnation: "",
+      directoryId: "",
       view: view as StatusParts["view"],
       appliedIndex: 3,
       pendingAppends: 0,

@@ -92,7 +92,7 @@ describe("storage codecs", () => {
     const segment = encodeSegmentHeader(
       {
         ...identity,
-        incarnation: identity.directoryId,
+        directoryId: identity.directoryId,
         number: 3,
         generation: 1,
         previous,
@@ -113,7 +113,7 @@ describe("storage codecs", () => {
     });
     const record = {
       sequence: 8,
-      meta: { term: 3, votedFor: nodeId("n2"), peers: [{ node: nodeId("n1"), incarnation: "00ff" }] },
+      meta: { term: 3, votedFor: nodeId("n2"), peers: [{ node: nodeId("n1"), directoryId: "00ff" }] },
       lastTruncation: { filePosition: { segment: 3, offset: 5_001 }, generation: 2, previous },
     };
     const slot = encodeSlot(record, seed, 1);
@@ -256,7 +256,7 @@ describe("storage codecs", () => {
     expect(recovered.meta).to.deep.equal({
       term: 2,
       votedFor: "n1",
-      peers: [{ node: "n1", incarnation: "00000000000000aa" }],
+      peers: [{ node: "n1", directoryId: "00000000000000aa" }],
     });
     expect(recovered).to.deep.include({ corruptIndexes: [], tornBytes: 0 });
     expect(recovered.terms).to.deep.equal([

@@ -361,7 +361,7 @@ describe("a crash", () => {
   const peers = Array.from({ length: 16 }, (_, n) => {
     return {
       node: nodeId(`peer-${n}`.replace("-", ".").padEnd(32, "x")),
-      incarnation: `${n}`.padStart(16, "0"),
+      directoryId: `${n}`.padStart(16, "0"),
     };
   });
 
@@ -372,8 +372,8 @@ describe("a crash", () => {
         const log = new TestLog(new MemoryDisk());
         log.disk.run();
         for (let term = 1; term <= 3; term++) {
-          const incarnation = `${term}`.padStart(16, "f");
-          log.store.saveMeta({ term, votedFor: "", peers: peers.map((peer) => ({ ...peer, incarnation })) });
+          const directoryId = `${term}`.padStart(16, "f");
+          log.store.saveMeta({ term, votedFor: "", peers: peers.map((peer) => ({ ...peer, directoryId })) });
         }
         for (let n = 0; n < calls; n++) log.disk.step();
         left = log.disk.waiting > 0;
@@ -395,7 +395,7 @@ describe("a crash", () => {
           log.disk.run();
           log.store.saveMeta({ term: 1, votedFor: "", peers });
           log.disk.run();
-          const again = peers.map((peer) => ({ ...peer, incarnation: "f".repeat(16) }));
+          const again = peers.map((peer) => ({ ...peer, directoryId: "f".repeat(16) }));
           log.store.saveMeta({ term: 2, votedFor: nodeId("n1"), peers: again });
           for (let n = 0; n < calls; n++) log.disk.step();
           const least = log.saved;

@@ -101,7 +101,7 @@ describe("log store", () => {
   it("saves term and vote once for each call, in order, and keeps them", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);
-    const peers = [{ node: smallOptions.node, incarnation: "00000000000000ff" }];
+    const peers = [{ node: smallOptions.node, directoryId: "00000000000000ff" }];
     log.store.saveMeta({ term: 1, votedFor: "", peers });
     log.store.saveMeta({ term: 2, votedFor: smallOptions.node, peers });
     expect(log.saved).to.equal(0);
@@ -200,7 +200,7 @@ describe("log store", () => {
     disk.run();
     const wrong = makeEntries({ index: -1, term: 0, chainCrc: 0, pos: 9 }, 1, [10]);
     expect(() => log.store.append(wrong)).to.throw(AssertionError, "continues the log");
-    const peers = Array.from({ length: 17 }, () => ({ node: smallOptions.node, incarnation: "00" }));
+    const peers = Array.from({ length: 17 }, () => ({ node: smallOptions.node, directoryId: "00" }));
     expect(() => log.store.saveMeta({ term: 1, votedFor: "", peers })).to.throw(AssertionError, "peers fit");
     expect(log.failures).to.deep.equal([]);
   });

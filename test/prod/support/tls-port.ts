@@ -123,7 +123,7 @@ export function helloOf(node: string): Uint8Array {
     versionLow: 1,
     versionHigh: 1,
     cluster: "",
-    incarnation: "00".repeat(8),
+    directoryId: "00".repeat(8),
     stage: "empty",
     entryBodyBytesMax: 1,
     voters: [nodeId("n0")],

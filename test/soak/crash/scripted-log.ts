@@ -34,13 +34,13 @@ export interface ExpectedState {
 
 /** The term and vote of the `n`-th save. Apart from the number of peers, they depend only on `n`. */
 export function metaOf(n: number, peers: number): Meta {
-  const incarnation = `${n}`.padStart(16, "f");
+  const directoryId = `${n}`.padStart(16, "f");
   return {
     term: n,
     votedFor: n % 2 === 0 ? "" : nodeId(`n${n % 3}`),
     peers: Array.from({ length: peers }, (_, at) => ({
       node: nodeId(`peer.${at}`.padEnd(32, "x")),
-      incarnation,
+      directoryId,
     })),
   };
 }

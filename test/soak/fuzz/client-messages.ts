@@ -118,7 +118,7 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
     node,
     group,
     cluster: fc.constantFrom("", "0123456789abcdef0123456789abcdef"),
-    incarnation: fc.constantFrom("", "0123456789abcdef"),
+    directoryId: fc.constantFrom("", "0123456789abcdef"),
     leader: maybeNode,
     leaderAddress: address,
     limits: fc.record({

@@ -43,11 +43,11 @@ const hello: fc.Arbitrary<Hello> = fc.record({
   versionLow: fc.nat(255),
   versionHigh: fc.nat(255),
   cluster: fc.oneof(fc.constant(""), hex(32)),
-  incarnation: hex(16),
+  directoryId: hex(16),
   stage: fc.constantFrom(...stages),
   entryBodyBytesMax: u32,
   voters: fc.array(node, { maxLength: 7 }),
-  peers: fc.array(fc.record({ node, incarnation: hex(16) }), { maxLength: 7 }),
+  peers: fc.array(fc.record({ node, directoryId: hex(16) }), { maxLength: 7 }),
 });
 
 const flag = fc.boolean();

@@ -97,7 +97,7 @@ const segmentHeader: Decoder = {
       cluster: fc.oneof(fc.constant(""), hex(32)),
       group,
       node,
-      incarnation: hex(16),
+      directoryId: hex(16),
       voters: fc.array(node, { maxLength: 7 }),
     })
     .map((header) => encodeSegmentHeader({ ...header, number: segment }, directory)),
@@ -114,7 +114,7 @@ const metaSlot: Decoder = {
       meta: fc.record({
         term: u53,
         votedFor: fc.oneof(fc.constant("" as const), node),
-        peers: fc.array(fc.record({ node, incarnation: hex(16) }), { maxLength: 16 }),
+        peers: fc.array(fc.record({ node, directoryId: hex(16) }), { maxLength: 16 }),
       }),
       lastTruncation: fc.record({
         filePosition: fc.record({ segment: u32, offset: u32 }),

@@ -61,7 +61,7 @@ export class GapRepair {
       appliedStart: () => commitLog.start,
       commitIndex: () => view.commitIndex,
       isCaughtUp: () => this.isCaughtUp,
-      directoryOf: (peer) => latestHello(peer)?.incarnation,
+      directoryOf: (peer) => latestHello(peer)?.directoryId,
     });
     const shared = {
       ...options,

@@ -111,7 +111,7 @@ export class MembershipChanger {
     return members.some(({ node, directory }) => {
       const hello = node === self ? undefined : identities.latestHello(node);
       if (hello === undefined || hello.stage === "empty") return false;
-      return directory !== (isFromObserver(hello) ? "" : hello.incarnation);
+      return directory !== (isFromObserver(hello) ? "" : hello.directoryId);
     });
   }
 
@@ -171,12 +171,12 @@ export class MembershipChanger {
       const progress = view.progress(node);
       const ackedIndex = progress?.lastAckedIndex ?? -1;
       contacts.set(node, {
-        directory: hello.incarnation,
+        directory: hello.directoryId,
         live: progress?.active === true,
         caughtUp: ackedIndex >= view.membersIndex && ackedIndex >= atLeast,
         isObserver: isFromObserver(hello),
         configuredVoters: hello.voters,
-        duplicate: identities.duplicates.duplicateOf(node, hello.incarnation),
+        duplicate: identities.duplicates.duplicateOf(node, hello.directoryId),
       });
     }
     return { self, members, contacts, refusals };
@@ -215,7 +215,7 @@ export class MembershipChanger {
     return this.orConfigured(applied()).map((member) => {
       const { node } = member;
       const answers =
-        node === self ? identities.directoryId : (identities.latestHello(node)?.incarnation ?? "");
+        node === self ? identities.directoryId : (identities.latestHello(node)?.directoryId ?? "");
       const ackedIndex = node === self ? view.lastIndex : (view.progress(node)?.lastAckedIndex ?? -1);
       const lag = isLeader && ackedIndex >= 0 ? view.lastIndex - ackedIndex : -1;
       const out = member.directory === answers ? "" : "its directory is not a voter";

@@ -89,7 +89,7 @@ export class PeerIdentities {
     this.identity = kept ? options.identity : { ...options.identity, voters: options.voters };
     this.meta = options.meta;
     this.duplicates = new DuplicateNodeDetector(options.clock);
-    for (const peer of options.meta.peers) this.pins.set(peer.node, peer.incarnation);
+    for (const peer of options.meta.peers) this.pins.set(peer.node, peer.directoryId);
   }
 
   get stage(): Stage {
@@ -186,7 +186,7 @@ export class PeerIdentities {
       versionLow: Math.max(this.format, peerVersionLowest),
       versionHigh: this.formatMax,
       cluster: this.identity.cluster,
-      incarnation: this.identity.directoryId,
+      directoryId: this.identity.directoryId,
       stage: this.identity.stage,
       entryBodyBytesMax,
       voters: this.options.voters,
@@ -199,7 +199,7 @@ export class PeerIdentities {
     const { self, address, log } = this.options;
     if (log.members === undefined) return { peers: this.meta.peers };
     const voters = log.members.filter(({ node, directory }) => node !== self && directory !== "");
-    const peers = voters.map(({ node, directory }) => ({ node, incarnation: directory }));
+    const peers = voters.map(({ node, directory }) => ({ node, directoryId: directory }));
     return { peers, listed: { index: log.membersIndex, address } };
   }
 
@@ -213,13 +213,13 @@ export class PeerIdentities {
     if (refusal !== undefined) return refusal;
     const before = this.heardFrom.get(hello.from);
     // A late hello from the same directory must not roll its stage back.
-    const late = before?.incarnation === hello.incarnation && order[hello.stage] < order[before.stage];
+    const late = before?.directoryId === hello.directoryId && order[hello.stage] < order[before.stage];
     if (!late) this.heardFrom.set(hello.from, hello);
     // A peer that announces a newer configuration may be the leader, to which even a removed node must
     // respond.
-    if (before?.incarnation !== hello.incarnation || before.listed?.index !== hello.listed?.index)
+    if (before?.directoryId !== hello.directoryId || before.listed?.index !== hello.listed?.index)
       this.events.peerChanged(hello);
-    this.duplicates.heard(hello.from, hello.incarnation);
+    this.duplicates.heard(hello.from, hello.directoryId);
     this.events.heard();
     if (this.stage !== "active") this.advance();
     if (this.stage === "active" || this.options.log.members !== undefined) this.updatePeerTrust(hello);
@@ -279,12 +279,12 @@ export class PeerIdentities {
     if (known === undefined) {
       if (hello.stage === "empty" || hello.stage === "wiped")
         return this.setCounted(hello.from, false, "not a member");
-      this.pins.set(hello.from, hello.incarnation);
+      this.pins.set(hello.from, hello.directoryId);
       this.savePins(() =>
-        this.setCounted(hello.from, this.pins.get(hello.from) === hello.incarnation, "first contact"),
+        this.setCounted(hello.from, this.pins.get(hello.from) === hello.directoryId, "first contact"),
       );
-    } else if (known !== hello.incarnation)
-      this.setCounted(hello.from, false, `its directory is ${hello.incarnation}, not ${known}`);
+    } else if (known !== hello.directoryId)
+      this.setCounted(hello.from, false, `its directory is ${hello.directoryId}, not ${known}`);
     else if (this.saving === 0) this.setCounted(hello.from, true, "known");
   }
 
@@ -319,13 +319,13 @@ export class PeerIdentities {
   /**
    * Whether the hello is from the peer's most recently seen directory, which decides whether the peer counts.
    */
-  isLatest({ from, incarnation }: Hello): boolean {
-    return this.heardFrom.get(from)?.incarnation === incarnation;
+  isLatest({ from, directoryId }: Hello): boolean {
+    return this.heardFrom.get(from)?.directoryId === directoryId;
   }
 
   private savePins(done: () => void): void {
     this.saving += 1;
-    const peers = [...this.pins].map(([node, incarnation]) => ({ node, incarnation }));
+    const peers = [...this.pins].map(([node, directoryId]) => ({ node, directoryId }));
     peers.sort((a, b) => (a.node < b.node ? -1 : 1));
     this.meta = { ...this.meta, peers };
     this.events.announce();
@@ -372,7 +372,7 @@ export class PeerIdentities {
     const peers = new Map<NodeId, { stage: Stage; cluster: string; knowsSelfAs: string }>();
     for (const [node, hello] of this.heardFrom) {
       const known = hello.peers.find((peer) => peer.node === this.options.self);
-      peers.set(node, { stage: hello.stage, cluster: hello.cluster, knowsSelfAs: known?.incarnation ?? "" });
+      peers.set(node, { stage: hello.stage, cluster: hello.cluster, knowsSelfAs: known?.directoryId ?? "" });
     }
     return peers;
   }
@@ -382,10 +382,10 @@ export class PeerIdentities {
     for (const hello of this.heardFrom.values()) {
       // An active voter knows the group's original directories. Its pins take precedence over later contacts.
       if (hello.stage === "active")
-        for (const peer of hello.peers) this.pinOther(peer.node, peer.incarnation);
+        for (const peer of hello.peers) this.pinOther(peer.node, peer.directoryId);
     }
     for (const hello of this.heardFrom.values()) {
-      if (hello.stage === "adopted" || hello.stage === "active") this.pinOther(hello.from, hello.incarnation);
+      if (hello.stage === "adopted" || hello.stage === "active") this.pinOther(hello.from, hello.directoryId);
     }
     this.savePins(() =>
       this.save({ ...this.identity, stage: "active" }, "every voter has adopted the cluster"),

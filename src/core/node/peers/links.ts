@@ -277,7 +277,7 @@ class AcceptedLink implements ConnectionEvents {
 
   private onHandshake(group: LinkGroup, hello: Hello): void {
     const before = this.introduced.get(group.group);
-    if (before !== undefined && (before.from !== hello.from || before.incarnation !== hello.incarnation)) {
+    if (before !== undefined && (before.from !== hello.from || before.directoryId !== hello.directoryId)) {
       throw new LogError(
         "unknown-node",
         `a connection identified itself as ${before.from} and then as ${hello.from}`,

@@ -176,7 +176,7 @@ export class OutboundLink implements ConnectionEvents {
     this.dials = 0;
     this.refused.delete(group.group);
     const isNew = !this.welcomed.has(group.group);
-    this.welcomed.set(group.group, hello.incarnation);
+    this.welcomed.set(group.group, hello.directoryId);
     if (isNew) group.peerUp(this.options.peer);
   }
 

@@ -33,13 +33,13 @@ export interface Hello {
   /** 32 hex digits, or "" before the group has a cluster. */
   readonly cluster: string;
   /** The directory id: 16 hex digits. */
-  readonly incarnation: string;
+  readonly directoryId: string;
   readonly stage: Stage;
   readonly entryBodyBytesMax: number;
   /** Sorted. Nodes with different voter lists would count different majorities, so they reject each other. */
   readonly voters: readonly NodeId[];
   /** The voters' directory ids, as known to an active node. */
-  readonly peers: readonly { readonly node: NodeId; readonly incarnation: string }[];
+  readonly peers: readonly { readonly node: NodeId; readonly directoryId: string }[];
   /** If the sender's log contains a configuration: its index, and the sender's address. */
   readonly listed?: { readonly index: number; readonly address: Address };
 }
@@ -101,13 +101,13 @@ export function encodeHello(type: "hello" | "welcome", group: GroupId, hello: He
   beginFrame(scratch, type, group).ascii(hello.from).u8(hello.versionLow).u8(hello.versionHigh);
   scratch
     .ascii(hello.cluster)
-    .ascii(hello.incarnation)
+    .ascii(hello.directoryId)
     .u8(stages.indexOf(hello.stage))
     .u32(hello.entryBodyBytesMax);
   scratch.u8(hello.voters.length);
   for (const voter of hello.voters) scratch.ascii(voter);
   scratch.u8(hello.peers.length);
-  for (const peer of hello.peers) scratch.ascii(peer.node).ascii(peer.incarnation);
+  for (const peer of hello.peers) scratch.ascii(peer.node).ascii(peer.directoryId);
   // Versions that do not know this field never talk to such a group.
   if (hello.listed !== undefined) scratch.index(hello.listed.index).ascii(hello.listed.address);
   return scratch.finish();
@@ -118,7 +118,7 @@ export function decodeHello(reader: ByteReader): Hello {
   const versionLow = reader.u8();
   const versionHigh = reader.u8();
   const cluster = readHex(reader, 32, true);
-  const incarnation = readHex(reader, 16, false);
+  const directoryId = readHex(reader, 16, false);
   const stage = stages[reader.u8()];
   if (stage === undefined) throw new LogError("malformed-frame", "an unknown stage in a hello");
   const entryBodyBytesMax = reader.u32();
@@ -126,13 +126,13 @@ export function decodeHello(reader: ByteReader): Hello {
   for (let left = readCount(reader); left > 0; left--) voters.push(readNode(reader));
   const peers = [];
   for (let left = readCount(reader); left > 0; left--)
-    peers.push({ node: readNode(reader), incarnation: readHex(reader, 16, false) });
+    peers.push({ node: readNode(reader), directoryId: readHex(reader, 16, false) });
   const hello = {
     from,
     versionLow,
     versionHigh,
     cluster,
-    incarnation,
+    directoryId,
     stage,
     entryBodyBytesMax,
     voters,

@@ -19,7 +19,7 @@ export interface Meta {
   readonly term: number;
   readonly votedFor: NodeId | "";
   /** The peers' directory ids, recorded at first contact. At most `peersMax`. */
-  readonly peers: readonly { readonly node: NodeId; readonly incarnation: string }[];
+  readonly peers: readonly { readonly node: NodeId; readonly directoryId: string }[];
   /**
    * The index at which the log was found to differ from a leader's although Raft rules that out: one of the
    * two contains data that was never written.
@@ -105,7 +105,7 @@ export function encodeSlot(record: MetaRecord, directory: number, slot: number):
   writeFilePosition(w, lastTruncation.filePosition).u32(lastTruncation.generation);
   writeEnd(w, lastTruncation.previous);
   w.u16(meta.peers.length);
-  for (const peer of meta.peers) w.ascii(peer.node).ascii(peer.incarnation);
+  for (const peer of meta.peers) w.ascii(peer.node).ascii(peer.directoryId);
   // The first records of version 1 had zeros here: no index.
   w.index(meta.divergedAt ?? -1);
   // Zeros mean no repair and no marker: records never start at a segment's first byte.
@@ -146,9 +146,9 @@ function readSlot(r: ByteReader): MetaRecord {
   const filePosition = readFilePosition(r);
   const generation = r.u32();
   const previous = readEnd(r);
-  const peers: { node: NodeId; incarnation: string }[] = [];
+  const peers: { node: NodeId; directoryId: string }[] = [];
   for (let left = r.u16(); left > 0; left--) {
-    peers.push({ node: nodeId(r.ascii(textBytesMax)), incarnation: r.ascii(textBytesMax) });
+    peers.push({ node: nodeId(r.ascii(textBytesMax)), directoryId: r.ascii(textBytesMax) });
   }
   const divergedAt = r.index();
   const repairWrite = { ...readFilePosition(r), bytes: r.u64() };

@@ -19,7 +19,7 @@ export interface SegmentHeader {
   readonly cluster: string;
   readonly group: GroupId;
   readonly node: NodeId;
-  readonly incarnation: string;
+  readonly directoryId: string;
   readonly voters: readonly NodeId[];
 }
 
@@ -80,7 +80,7 @@ export function encodeSegmentHeader(header: SegmentHeader, directory: number): U
   w.u32(magic).u32(0).u16(formatVersion).u16(0);
   w.u32(header.generation).index(header.previous.index).u64(header.previous.term).u64(header.previous.pos);
   w.u64(header.syncedPosition).u32(header.previous.chainCrc).u32(header.number);
-  w.ascii(header.cluster).ascii(header.group).ascii(header.node).ascii(header.incarnation);
+  w.ascii(header.cluster).ascii(header.group).ascii(header.node).ascii(header.directoryId);
   w.u16(header.voters.length);
   for (const voter of header.voters) w.ascii(voter);
   assert(w.position <= fileBytesOffset, "a segment header fits its page");

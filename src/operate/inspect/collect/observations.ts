@@ -73,7 +73,7 @@ export async function observeGrpc(
     if (hello?.type !== "server-hello" || hello.nodes === undefined || response?.type !== "status-report")
       continue;
     const role = status !== noReport ? "log" : group === "metadata" ? "metadata" : "broker";
-    return { report: derivedReport(role, hello.incarnation, response.status, hello.nodes) };
+    return { report: derivedReport(role, hello.directoryId, response.status, hello.nodes) };
   }
   return { failure: noReport };
 }

@@ -11,7 +11,7 @@ const nodes = ["n0", "n1", "n2"] as NodeId[];
  */
 function rosterUnder(leader: string, votes = true): MembershipChanger {
   const hello = (node: NodeId) => ({
-    incarnation: node,
+    directoryId: node,
     stage: "active",
     versionHigh: node === "n2" ? 1 : 2,
   });
@@ -86,7 +86,7 @@ describe("a leader that is asked to remove n1 before n2 has responded to it", ()
       identities: {
         directoryId: "n0",
         format: 2,
-        latestHello: (node: NodeId) => ({ incarnation: node, stage: "active", voters: nodes }),
+        latestHello: (node: NodeId) => ({ directoryId: node, stage: "active", voters: nodes }),
         pinned: (node: NodeId) => node,
         duplicates: { duplicateOf: () => undefined, refusalBy: () => undefined },
       },

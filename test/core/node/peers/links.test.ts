@@ -13,7 +13,7 @@ const group = "g" as GroupId;
 
 function helloOf(from: string): Hello {
   const voters = ["n0", "n1", "n2"] as NodeId[];
-  const names = { from: from as NodeId, incarnation: "0123456789abcdef", cluster: "", voters, peers: [] };
+  const names = { from: from as NodeId, directoryId: "0123456789abcdef", cluster: "", voters, peers: [] };
   return { ...names, versionLow: 1, versionHigh: 1, stage: "active", entryBodyBytesMax: 1 };
 }
 

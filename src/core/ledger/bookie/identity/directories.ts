@@ -30,7 +30,7 @@ export const ledgerFiles = {
   born: "born",
   /** Exists while a bookie that started with an empty or salvaged disk has ledgers in limbo, and lists them. */
   returning: "returning",
-  /** The incarnation of the journal that belongs to this directory. */
+  /** The directory id of the journal that belongs to this directory. */
   journalId: "journal-id",
   watermark: "watermark",
   /** Exists once a bookie that started with an empty disk has all of its entries. */

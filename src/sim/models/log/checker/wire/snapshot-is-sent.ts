@@ -43,9 +43,9 @@ export class SnapshotIsSent implements MessageRule {
   }
 
   /** Of two directories with the same node id, a node rightly ignores one. */
-  private onHandshake({ from, incarnation }: Hello): void {
-    if (this.directoryIds.get(from) !== incarnation) this.transfers.clear();
-    this.directoryIds.set(from, incarnation);
+  private onHandshake({ from, directoryId }: Hello): void {
+    if (this.directoryIds.get(from) !== directoryId) this.transfers.clear();
+    this.directoryIds.set(from, directoryId);
   }
 
   received(): void {
