@@ -9,6 +9,7 @@ import { Responses } from "#sim/models/system/overload/checkers/responses";
 import { storedWritesFlaw } from "#sim/models/system/overload/checkers/stored-writes";
 import { markedBody, marksIn } from "#sim/models/system/overload/marks";
 import { underLoad } from "#sim/models/system/overload/overload-service";
+import { LaggingAdds } from "#sim/models/system/overload/services/lagging-adds";
 import { loadedLog } from "#sim/models/system/overload/services/log";
 import { runSeed } from "#sim/run-seed";
 
@@ -70,6 +71,24 @@ describe("the count of copies", () => {
     expect(copies.worst.copies).to.equal(1);
     send("b", "client", 0);
     expect(copies.worst).to.eql({ receiver: "b over client", copies: 1.5 });
+  });
+});
+
+describe("the lagging adds of an overload run", () => {
+  it("are those of the entries that an ack quorum has stored", () => {
+    const responders = [];
+    const bookies = { sendRequest: (_bookie, _request, _timeout, onResponse) => responders.push(onResponse) };
+    const laggingAdds = new LaggingAdds(2);
+    laggingAdds.watch(bookies);
+    for (const bookie of ["a", "b", "c"])
+      bookies.sendRequest(bookie, { type: "add", ledgerId: 1n, entryId: 0 }, second, () => undefined);
+    responders[0]({ status: "EOK" });
+    expect(laggingAdds.catchUp()(), "an entry that is still being written excuses nothing").to.equal(true);
+    responders[1]({ status: "EOK" });
+    const hasCaughtUp = laggingAdds.catchUp();
+    expect(hasCaughtUp()).to.equal(false);
+    responders[2]({ status: "EOK" });
+    expect(hasCaughtUp()).to.equal(true);
   });
 });
 

@@ -6,6 +6,7 @@ import { defaultLimits, type NodeLimits } from "../../../../core/node/config.ts"
 import type { ClientHost } from "../../../engine/scenario.ts";
 import type { Role, ServiceWorld } from "../../../engine/service.ts";
 import type { Mark } from "./marks.ts";
+import type { LaggingAdds } from "./services/lagging-adds.ts";
 
 /** Production's, except for the size of files: preallocating and inspecting them would dominate the cost of a run. */
 export const nodeLimits: NodeLimits = {
@@ -45,6 +46,8 @@ export interface LoadedService {
   readonly roles: { readonly [kind: string]: Role };
   /** The Raft group that stores the writes, if one does. */
   readonly group?: GroupId;
+  /** Set if bookies store the writes. */
+  readonly laggingAdds?: LaggingAdds;
   /** The usual timeout of a write. */
   readonly timeout: Micros;
   /** False if a write that has been sent waits for as long as its connection lasts. */

@@ -4,17 +4,22 @@ import type { Metadata } from "../../../../../core/io/metadata.ts";
 import { BookieNode } from "../../../../../core/ledger/bookie/bookie-node.ts";
 import { defaultBookieLimits } from "../../../../../core/ledger/bookie/limits.ts";
 import { Ledgers } from "../../../../../core/ledger/client/ledgers.ts";
+import { defaultStreamConfig } from "../../../../../core/stream/stream-ports.ts";
 import type { Role, ServiceWorld } from "../../../../engine/service.ts";
 import { type ClusterPorts, LedgerCluster } from "../../../ledger/ledger-cluster.ts";
 import { diskCapacity } from "../../../ledger/model/bookie-model.ts";
 import { nodeLimits } from "../loaded-service.ts";
+import { LaggingAdds } from "./lagging-adds.ts";
 
+/** Of the loaded ledgers and streams. */
+export const ackQuorumSize: number = defaultStreamConfig.ackQuorumSize;
 const port = 3181;
 const sessionTimeout: Micros = 10 * second;
 
 /** Bookies and their clients with production's limits. Their metadata is one tree, which is never the bottleneck. */
 export class DefaultBookies {
   readonly cluster: LedgerCluster;
+  readonly laggingAdds: LaggingAdds = new LaggingAdds(ackQuorumSize);
 
   constructor(world: ServiceWorld) {
     this.cluster = new LedgerCluster(world);
@@ -26,7 +31,9 @@ export class DefaultBookies {
     const { clock, random, wire, events } = ports;
     const metadata = this.cluster.metadata(ports);
     const { root } = this.cluster;
-    return { metadata, ledgers: new Ledgers({ clock, random, network: wire, metadata, events }, { root }) };
+    const ledgers = new Ledgers({ clock, random, network: wire, metadata, events }, { root });
+    this.laggingAdds.watch(ledgers.bookies);
+    return { metadata, ledgers };
   }
 
   readonly role: Role = {

@@ -7,13 +7,13 @@ import { defaultLedgerClientLimits, portableRequestBytes } from "../../../../../
 import type { Entry } from "../../../../../core/ledger/protocol/entry.ts";
 import { type CreateLoadedService, outcomeOf } from "../loaded-service.ts";
 import { type Mark, marksIn } from "../marks.ts";
-import { DefaultBookies } from "./bookies.ts";
+import { ackQuorumSize, DefaultBookies } from "./bookies.ts";
 
 const password = new Uint8Array(0);
 const ledgerOptions = {
   ensembleSize: 3,
   writeQuorumSize: 3,
-  ackQuorumSize: 2,
+  ackQuorumSize,
   digestType: "CRC32C",
   password,
   customMetadata: new Map(),
@@ -27,6 +27,7 @@ export const loadedLedgers: CreateLoadedService = (world) => {
   const writers: LedgerWriter[] = [];
   return {
     roles: { bookie: bookies.role },
+    laggingAdds: bookies.laggingAdds,
     timeout: 5 * second,
     hasDeadlines: true,
     copiesSent: 3,

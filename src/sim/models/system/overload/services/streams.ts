@@ -45,6 +45,7 @@ export const loadedStreams: CreateLoadedService = (world, { isShared }) => {
   };
   return {
     roles: { bookie: bookies.role, proxy },
+    laggingAdds: bookies.laggingAdds,
     timeout: 5 * second,
     hasDeadlines: true,
     copiesSent: 3,

@@ -1,0 +1,40 @@
+import type { Bookies } from "../../../../../core/ledger/client/bookies.ts";
+import { observe } from "../../../../engine/hook.ts";
+
+/** The adds of one entry. */
+interface Adds {
+  unanswered: number;
+  stored: number;
+}
+
+/** Follows the adds of ledger clients, to find the bookies that an ack quorum has outrun. */
+export class LaggingAdds {
+  private readonly ackQuorumSize: number;
+  /** By ledger and entry id. Each has an unanswered add. */
+  private readonly entries = new Map<string, Adds>();
+
+  constructor(ackQuorumSize: number) {
+    this.ackQuorumSize = ackQuorumSize;
+  }
+
+  watch(bookies: Pick<Bookies, "sendRequest">): void {
+    observe(bookies, "sendRequest", (call, _bookie, request, _timeout, onResponse) => {
+      if (request.type !== "add") return;
+      const key = `${request.ledgerId}:${request.entryId}`;
+      const adds = this.entries.get(key) ?? { unanswered: 0, stored: 0 };
+      this.entries.set(key, adds);
+      adds.unanswered += 1;
+      call.before(onResponse, (response) => {
+        adds.unanswered -= 1;
+        if (response?.status === "EOK") adds.stored += 1;
+        if (adds.unanswered === 0) this.entries.delete(key);
+      });
+    });
+  }
+
+  /** @returns whether every bookie has since answered for the entries that an ack quorum has stored by now. */
+  catchUp(): () => boolean {
+    const outrun = [...this.entries.values()].filter(({ stored }) => stored >= this.ackQuorumSize);
+    return () => outrun.every(({ unanswered }) => unanswered === 0);
+  }
+}
