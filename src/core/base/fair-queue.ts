@@ -18,12 +18,14 @@ interface Lane<Source, Item> {
   bytes: number;
   /** What the lane may still send in its turn. */
   credit: number;
+  /** Its turn is ahead of the round, and `expressCredit` has paid for all of its items. Once false, it stays so. */
+  isExpress: boolean;
   next: Lane<Source, Item> | undefined;
 }
 
 /**
- * Keeps the items of each source in order, and lets the sources take turns by bytes (deficit round robin). A small item
- * of an idle source goes first, because a round of many sources is long.
+ * Keeps the items of each source in order, and lets the sources take turns by bytes (deficit round robin). The small items
+ * of a source that was idle go first, because a round of many sources is long.
  */
 export class FairQueue<Source, Item extends { readonly bytes: number }> {
   /** The number of items, and the sum of their bytes. */
@@ -40,10 +42,17 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
   push(source: Source, item: Item): void {
     let lane = this.lanes.get(source);
     if (lane === undefined) {
-      lane = { source, first: undefined, last: undefined, bytes: 0, credit: quantumBytes, next: undefined };
-      if (this.lanes.size > 0 && item.bytes <= this.expressCredit) this.scheduleFirst(lane, item.bytes);
+      const isExpress = this.lanes.size > 0 && item.bytes <= this.expressCredit;
+      const credit = isExpress ? 0 : quantumBytes;
+      lane = { source, first: undefined, last: undefined, bytes: 0, credit, isExpress, next: undefined };
+      if (isExpress) this.scheduleFirst(lane);
       else this.schedule(lane);
       this.lanes.set(source, lane);
+    }
+    lane.isExpress &&= item.bytes <= this.expressCredit;
+    if (lane.isExpress) {
+      this.expressCredit -= item.bytes;
+      lane.credit += item.bytes;
     }
     const slot = { item, next: undefined };
     if (lane.last === undefined) lane.first = slot;
@@ -62,6 +71,7 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
       this.first = lane.next;
       if (this.first === undefined) this.last = undefined;
       if (lane.first === undefined) continue;
+      lane.isExpress = false;
       lane.credit += quantumBytes;
       this.schedule(lane);
     }
@@ -102,10 +112,8 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
     return item;
   }
 
-  /** Gives the lane the next turn, for this many bytes. The order must have another lane. */
-  private scheduleFirst(lane: Lane<Source, Item>, bytes: number): void {
-    this.expressCredit -= bytes;
-    lane.credit = bytes;
+  /** Gives the lane the next turn. The order must have another lane. */
+  private scheduleFirst(lane: Lane<Source, Item>): void {
     lane.next = this.first;
     this.first = lane;
   }

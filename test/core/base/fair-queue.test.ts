@@ -49,6 +49,29 @@ describe("a fair queue", () => {
     }
   });
 
+  it("serves the further small items of that source with its first", () => {
+    const queue = new FairQueue();
+    for (let n = 0; n < 2_400; n++) queue.push(n % 240, { bytes: 16_384 });
+    for (let n = 0; n < 200; n++) {
+      queue.shift();
+      const items = [{ bytes: 200 }, { bytes: 200 }, { bytes: 200 }];
+      for (const item of items) queue.push("light", item);
+      for (const item of items) expect(queue.shift()).to.equal(item);
+    }
+  });
+
+  it("ends the early turn of a source whose small items never stop arriving", () => {
+    const queue = new FairQueue();
+    for (let n = 0; n < 1_000; n++) queue.push("busy", { bytes: 1_000 });
+    queue.push("steady", { bytes: 100 });
+    let steadyBytes = 0;
+    while (queue.bytesOf("busy") > 0 && steadyBytes < 2_000_000) {
+      while (queue.bytesOf("steady") < 200) queue.push("steady", { bytes: 100 });
+      if (queue.shift().bytes === 100) steadyBytes += 100;
+    }
+    expect(steadyBytes).to.be.closeTo(1_000_000, 30_000);
+  });
+
   it("serves a busy source although idle ones never stop arriving", () => {
     const queue = new FairQueue();
     for (let n = 0; n < 10_000; n++) queue.push("busy", { bytes: 1_000 });
