@@ -2,6 +2,7 @@ import { expect } from "chai";
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
 import { decodeResponse, encodeOutgoingRequest } from "#core/ledger/protocol/frames";
+import { inject } from "#sim/engine/hook";
 import { BookieRig, entryOf, key } from "./bookie-rig.ts";
 import { WireClient } from "./wire-client.ts";
 
@@ -69,6 +70,32 @@ describe("a bookie under overload", () => {
     pour(rig, client, 2_000);
     expect(rig.store.entryLogs.length).to.be.above(2);
     expect(statuses(client)).to.deep.equal(Array(2_000).fill("EOK"));
+  });
+
+  it("slows adds to the pace of a flush that takes longer than they may wait @slow", () => {
+    const rig = new BookieRig(1, 8 * mebibyte);
+    const client = new WireClient(rig);
+    // The journal is fast, and the entry log is written at about 1 MiB/s.
+    inject(rig.store.logs.disk, "open", "slow-entry-log", (open, path, mode, done) =>
+      open(path, mode, (error, file) => {
+        if (mode === "new" && path.includes("entries-"))
+          inject(file, "writeSynced", "slow-entry-log", (write, position, chunks, written) => {
+            const delay = Math.ceil((chunks[0].length / mebibyte) * second);
+            rig.clock.at(rig.clock.monotonic() + delay, () => write(position, chunks, written));
+          });
+        done(error, file);
+      }),
+    );
+    let [sent, answeredAt, gapMax] = [0, rig.clock.monotonic(), 0];
+    while (client.responses.length < 5_000 && gapMax < 10 * second) {
+      const answered = client.responses.length;
+      while (sent < Math.min(5_000, answered + 200)) add(client, 1n, sent++);
+      rig.pass(20 * millisecond);
+      if (client.responses.length > answered) answeredAt = rig.clock.monotonic();
+      gapMax = Math.max(gapMax, rig.clock.monotonic() - answeredAt);
+    }
+    expect(new Set(statuses(client))).to.deep.equal(new Set(["EOK"]));
+    expect(gapMax, "adds wait for single chunks").to.be.within(500 * millisecond, 2 * second);
   });
 
   it("pauses a connection at its limit on requests, and refuses none of its adds", () => {

@@ -8,6 +8,8 @@ import type { EntryStore } from "../store/entry-store.ts";
 
 /** The share of all waiting adds that one connection may have. */
 const connectionShare = 1 / 8;
+/** The entries in memory may take this many times the size at which a memtable is flushed. */
+const memtablesMax = 3;
 const memoryCheckInterval: Micros = 10 * millisecond;
 
 interface Add {
@@ -23,7 +25,7 @@ export class AddAdmission {
   private readonly store: EntryStore;
   private readonly limits: BookieLimits;
   private readonly turns: FairAdmission<object>;
-  /** Adds whose turn has come while the bookie was out of memory. They fill the window, which bounds them. */
+  /** Adds whose turn has come while the bookie was short of memory. They fill the window, which bounds them. */
   private readonly held = new LinkedQueue<{ readonly ticket: Ticket; readonly add: Add }>();
   /** Armed while an add is held. */
   private timer: Timer | undefined;
@@ -50,9 +52,25 @@ export class AddAdmission {
   /** The journal or the entry logs have fallen so far behind that an add is refused. */
   get isOutOfMemory(): boolean {
     const { store, limits } = this;
-    return (
-      store.journal.unsyncedBytes > limits.unsyncedBytesMax || store.memoryBytes > 3 * limits.memtableBytesMax
-    );
+    return store.journal.unsyncedBytes > limits.unsyncedBytesMax || store.memoryBytes > this.memoryBytesMax;
+  }
+
+  private get memoryBytesMax(): number {
+    return memtablesMax * this.limits.memtableBytesMax;
+  }
+
+  /**
+   * A flush frees memory only at its end, which on a slow disk is later than adds can wait. New entries therefore get
+   * half of the memory that it leaves at once, and the other half as it progresses. A stalled flush delays none.
+   */
+  private get isAheadOfFlush(): boolean {
+    const { flush, memoryBytes } = this.store;
+    if (flush === undefined) return false;
+    const { memtable, pace } = flush;
+    const progress = Math.min(1, pace.writtenBytes / Math.max(1, memtable.bytes));
+    const allowedBytes = ((1 + progress) / 2) * (this.memoryBytesMax - memtable.bytes);
+    if (memoryBytes - memtable.bytes <= allowedBytes) return false;
+    return this.clock.monotonic() - pace.writtenAt < this.limits.memoryWaitMax;
   }
 
   /** @param applicant calls `execute` when it starts. */
@@ -93,7 +111,7 @@ export class AddAdmission {
   private mustWait(): boolean {
     if (!this.isOutOfMemory) {
       this.outOfMemorySince = undefined;
-      return false;
+      return this.isAheadOfFlush && !this.store.hasFailed;
     }
     const now = this.clock.monotonic();
     this.outOfMemorySince ??= now;

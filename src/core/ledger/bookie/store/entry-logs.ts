@@ -22,6 +22,12 @@ export interface EntryLogsOptions {
   createPace(): WritePace;
 }
 
+/** A memtable that is being written to a log. */
+export interface Flush {
+  readonly memtable: Pick<Memtable, "bytes">;
+  readonly pace: Readonly<Pick<WritePace, "writtenBytes" | "writtenAt">>;
+}
+
 type Fill = (writer: EntryLogWriter) => Task<void>;
 
 /** A set of logs that compaction replaces with a single one. */
@@ -42,6 +48,8 @@ export interface LogsChange {
  * A bookie's entry logs. Reads them, compacts them, and deletes those that the checkpoint no longer lists.
  */
 export class EntryLogs {
+  /** Set exactly while `add` runs. Only a checkpoint calls it, so there is at most one. */
+  flush: Flush | undefined;
   private readonly disk: Disk;
   private readonly options: EntryLogsOptions;
   private readonly cache: EntryCache;
@@ -213,16 +221,27 @@ export class EntryLogs {
   }
 
   /** Flushes a memtable to a new log. */
-  add(number: number, memtable: Memtable): Task<EntryLog> {
-    return this.write(number, memtable.bytes, (writer) => addMemtable(writer, memtable));
+  *add(number: number, memtable: Memtable): Task<EntryLog> {
+    const pace = this.options.createPace();
+    this.flush = { memtable, pace };
+    try {
+      return yield* this.write(number, memtable.bytes, (writer) => addMemtable(writer, memtable), pace);
+    } finally {
+      this.flush = undefined;
+    }
   }
 
   /** Tries each directory, because a quota or another process can fill one that seemed to have space. */
-  private *write(number: number, bytes: number, fill: Fill): Task<EntryLog> {
+  private *write(
+    number: number,
+    bytes: number,
+    fill: Fill,
+    pace = this.options.createPace(),
+  ): Task<EntryLog> {
     let full: unknown;
     for (const directory of this.options.space.placesFor(bytes))
       try {
-        return yield* this.writeIn(directory, number, fill);
+        return yield* this.writeIn(directory, number, fill, pace);
       } catch (error) {
         if (!isFull(error)) throw error;
         full = error;
@@ -230,10 +249,10 @@ export class EntryLogs {
     throw full;
   }
 
-  private *writeIn(directory: string, number: number, fill: Fill): Task<EntryLog> {
+  private *writeIn(directory: string, number: number, fill: Fill, pace: WritePace): Task<EntryLog> {
     const path = `${directory}/${entryLogName(number)}`;
     try {
-      const { file, ...written } = yield* writeFile(this.disk, path, fill, this.options.createPace());
+      const { file, ...written } = yield* writeFile(this.disk, path, fill, pace);
       this.options.space.wrote(directory, written.bytes);
       return new EntryLog(number, { ...written, file: this.files.adopt(path, file) }, this.homeIn(directory));
     } catch (error) {

@@ -13,7 +13,7 @@ import { CheckpointFile, encodeCheckpoint, readCheckpoint } from "./checkpoint.t
 import type { CorruptLedgers } from "./corrupt-ledgers.ts";
 import { BookieDiskSpace, defaultUsageLimits, type MeasureVolume, type UsageLimits } from "./disk-space.ts";
 import type { EntryLog } from "./entry-log.ts";
-import { EntryLogs, type LogsChange } from "./entry-logs.ts";
+import { EntryLogs, type Flush, type LogsChange } from "./entry-logs.ts";
 import { type CorruptData, Findings } from "./findings.ts";
 import { Journal, type JournalPorts, type JournalRecord } from "./journal.ts";
 import { type LedgerState, noteKey, noteLac } from "./ledger-state.ts";
@@ -236,6 +236,10 @@ export class EntryStore {
   /** Bytes of entries in memory. */
   get memoryBytes(): number {
     return this.active.bytes + (this.frozen?.bytes ?? 0);
+  }
+
+  get flush(): Flush | undefined {
+    return this.logs.flush;
   }
 
   /** Bytes in entry logs. */

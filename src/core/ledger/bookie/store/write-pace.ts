@@ -19,7 +19,9 @@ export class WritePace {
   private timelyBytes = chunkBytesMin;
   /** It approximates the latency of a sync, which a smaller chunk does not reduce. */
   private writeTimeMin: Micros = Number.POSITIVE_INFINITY;
-  private writtenBytes = 0;
+  writtenBytes = 0;
+  /** When the last chunk was synced; before the first, when the log was started. */
+  writtenAt: Micros;
   /** The size of the next chunk. */
   chunkBytes: number = chunkBytesMin;
 
@@ -27,6 +29,7 @@ export class WritePace {
     this.clock = clock;
     this.journalPosition = journalPosition;
     this.journalStart = journalPosition();
+    this.writtenAt = clock.monotonic();
   }
 
   /** Call before a chunk is written. @returns the function to call once it is synced. */
@@ -37,6 +40,7 @@ export class WritePace {
 
   private wrote(bytes: number, writeTime: Micros): void {
     this.writtenBytes += bytes;
+    this.writtenAt = this.clock.monotonic();
     this.writeTimeMin = Math.min(this.writeTimeMin, writeTime);
     const target = Math.max(writeTimeTarget, 1.5 * this.writeTimeMin);
     if (writeTime < target) this.timelyBytes = Math.min(chunkBytesMax, 2 * this.timelyBytes);
