@@ -4,7 +4,7 @@ import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
 const queueingDelay: Micros = 200 * millisecond;
 /** The window until a queue has been seen. It drains in `queueingDelay` at 10 Mbit/s. */
 const initialBytes = 256 * kibibyte;
-/** The same if the base latency is short. The window then grows quickly, and many senders together send less. */
+/** The same on a path that has been quick. The window then grows quickly, and many senders together send less. */
 const quickInitialBytes = 64 * kibibyte;
 const bytesMin = 32 * kibibyte;
 /** After this long without requests, the measured rate no longer applies. */
@@ -64,6 +64,8 @@ export class DelayWindow {
   /** The latency without a queue. Any request lowers it; only one that was alone in flight raises it. */
   private baseLatency: Micros = Number.POSITIVE_INFINITY;
   private baseMeasuredAt: Micros = Number.NEGATIVE_INFINITY;
+  /** The base latency has once been short. If it is long now, the likely cause is other senders, not distance. */
+  private hasBeenQuick = false;
   /** Requests have exceeded the target latency behind others, so the window may fall below `initialBytes`. */
   private hasQueued = false;
   /** Only one request may be in flight, until one has measured the base latency. */
@@ -76,7 +78,7 @@ export class DelayWindow {
   }
 
   get windowBytes(): number {
-    const unprovenBytes = this.hasSlowBase ? initialBytes : quickInitialBytes;
+    const unprovenBytes = this.hasBeenQuick ? quickInitialBytes : initialBytes;
     return Math.max(this.hasQueued ? bytesMin : unprovenBytes, this.rate * this.targetLatency);
   }
 
@@ -104,6 +106,7 @@ export class DelayWindow {
     const wasAlone =
       ticket.bytesAhead === 0 && this.inFlightBytes === 0 && completedMeanwhile === ticket.bytes;
     if (wasAlone || latency < this.baseLatency) this.baseLatency = latency;
+    if (!this.hasSlowBase) this.hasBeenQuick = true;
     if (wasAlone) {
       this.baseMeasuredAt = now;
       this.isProbing = false;

@@ -63,6 +63,17 @@ describe("a delay window", () => {
     expect(saturate(pathAt, { from: 25 * second, to: 45 * second }).share).to.be.above(0.7);
   });
 
+  it("starts wide on a distant path, but not on a near one that other senders have slowed down", () => {
+    const windowAfter = (...latencies) => {
+      const window = new DelayWindow();
+      for (const [n, latency] of latencies.entries())
+        window.completed(window.sent(kibibyte, n * second), n * second + latency * millisecond);
+      return window.windowBytes;
+    };
+    expect(windowAfter(170, 170)).to.equal(256 * kibibyte);
+    expect(windowAfter(60, 170)).to.equal(64 * kibibyte);
+  });
+
   it("judges a delayed request by the longest recent latency", () => {
     const window = new DelayWindow();
     const [fast, slow] = [window.sent(kibibyte, 0), window.sent(kibibyte, 0)];
