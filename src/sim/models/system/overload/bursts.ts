@@ -14,7 +14,7 @@ const steadySpan: Micros = 6 * second;
 const batchSpan: Micros = 12 * second;
 const batchTimeout: Micros = 40 * second;
 const recoveryTimeMax: Micros = 5 * second;
-/** A replica needs no longer to catch up than it took to fall behind. */
+/** A follower needs no longer to catch up than it took to fall behind. */
 const catchUpTimeMax: Micros = burstSpan;
 const latencyShare = 0.9;
 const capacityShareMin = 0.5;
@@ -59,6 +59,8 @@ function* checkThroughput(run: LoadRun, rate: number, { capacity }: Baseline): T
 /**
  * Offers a calm load for the recovery time. A quorum can outrun a follower or a bookie during a burst, and sending it
  * the backlog is part of the overload, so the calm continues while such a replica is more than a second behind.
+ * A bookie may stay behind for longer than a follower, because it also flushes the burst to its entry logs. The latency
+ * must be normal after `catchUpTimeMax` even then.
  * @returns how long it has lasted.
  */
 function* recover(run: LoadRun, rate: number): Task<Micros> {
@@ -68,7 +70,8 @@ function* recover(run: LoadRun, rate: number): Task<Micros> {
     const index = commitIndexes.highest;
     const haveBookiesCaughtUp = run.service.laggingAdds?.catchUp() ?? (() => true);
     yield* run.offer(rate, second);
-    if (commitIndexes.haveAllReached(index) && haveBookiesCaughtUp()) return span;
+    const waitsForBookie = span < catchUpTimeMax && !haveBookiesCaughtUp();
+    if (commitIndexes.haveAllReached(index) && !waitsForBookie) return span;
     const measured = `${seconds(span)} after the overload, a replica is still behind`;
     const expected = `it catches up within ${seconds(catchUpTimeMax)}`;
     yield* run.check("latency-recovers", span < catchUpTimeMax, measured, expected);
