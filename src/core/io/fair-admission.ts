@@ -44,19 +44,24 @@ export interface Load {
 export class FairAdmission<Source> {
   private readonly clock: Clock;
   private readonly window = new DelayWindow();
-  /** It is only non-empty while the window is full or a release is scheduled. */
+  /** It is only non-empty while the window is full, admission is paused, or a release is scheduled. */
   private readonly queue = new FairQueue<Source, Waiting>();
   private isReleaseScheduled = false;
+  private isPaused = false;
 
   constructor(clock: Clock) {
     this.clock = clock;
+  }
+
+  private get hasRoom(): boolean {
+    return !this.isPaused && this.window.hasRoom;
   }
 
   /** May call `start` or `refuse` before it returns. A refusal may overtake earlier requests of the source. */
   submit(source: Source, applicant: Applicant): void {
     const now = this.clock.monotonic();
     const { bytes, timeout } = applicant;
-    if (this.queue.size === 0 && this.window.hasRoom) applicant.start(this.window.sent(bytes, now));
+    if (this.queue.size === 0 && this.hasRoom) applicant.start(this.window.sent(bytes, now));
     else if (this.window.admits(this.queue.bytesAheadOf(source), timeout, now))
       this.queue.push(source, { applicant, bytes, queuedAt: now });
     else applicant.refuse();
@@ -66,6 +71,16 @@ export class FairAdmission<Source> {
   finish(ticket: Ticket, isCompleted: boolean): void {
     if (isCompleted) this.window.completed(ticket, this.clock.monotonic());
     else this.window.abandoned(ticket);
+    this.scheduleRelease();
+  }
+
+  /** No further request starts until `resume`. It may be called from `start`. */
+  pause(): void {
+    this.isPaused = true;
+  }
+
+  resume(): void {
+    this.isPaused = false;
     this.scheduleRelease();
   }
 
@@ -105,7 +120,7 @@ export class FairAdmission<Source> {
 
   /** In a separate turn, so that a batch of completions releases one batch of requests. */
   private scheduleRelease(): void {
-    if (this.isReleaseScheduled || this.queue.size === 0 || !this.window.hasRoom) return;
+    if (this.isReleaseScheduled || this.queue.size === 0 || !this.hasRoom) return;
     this.isReleaseScheduled = true;
     this.clock.soon(() => this.release());
   }
@@ -113,7 +128,7 @@ export class FairAdmission<Source> {
   private release(): void {
     const now = this.clock.monotonic();
     this.isReleaseScheduled = false;
-    for (let count = 0; count < releasesPerTurnMax && this.window.hasRoom; count++) {
+    for (let count = 0; count < releasesPerTurnMax && this.hasRoom; count++) {
       const waiting = this.queue.shift();
       if (waiting === undefined) return;
       const { applicant, bytes, queuedAt } = waiting;

@@ -8,8 +8,8 @@ import { WireClient } from "./wire-client.ts";
 
 const text = "x".repeat(8 * kibibyte);
 
-function add(client, ledgerId, entryId) {
-  const body = entryOf(ledgerId, entryId, -1, text);
+function add(client, ledgerId, entryId, payload = text) {
+  const body = entryOf(ledgerId, entryId, -1, payload);
   client.server.frame(
     encodeOutgoingRequest({ type: "add", ledgerId, entryId, masterKey: key, body }, BigInt(entryId)),
   );
@@ -27,6 +27,20 @@ function pour(rig, client, count) {
     rig.pass(5 * millisecond);
   }
   return wasPaused;
+}
+
+/** The journal stays fast, and entry logs are written at about 1 MiB/s. */
+function slowDownEntryLogs(rig) {
+  inject(rig.store.logs.disk, "open", "slow-entry-log", (open, path, mode, done) =>
+    open(path, mode, (error, file) => {
+      if (mode === "new" && path.includes("entries-"))
+        inject(file, "writeSynced", "slow-entry-log", (write, position, chunks, written) => {
+          const delay = Math.ceil((chunks[0].length / mebibyte) * second);
+          rig.clock.at(rig.clock.monotonic() + delay, () => write(position, chunks, written));
+        });
+      done(error, file);
+    }),
+  );
 }
 
 describe("a bookie under overload", () => {
@@ -75,17 +89,7 @@ describe("a bookie under overload", () => {
   it("slows adds to the pace of a flush that takes longer than they may wait @slow", () => {
     const rig = new BookieRig(1, 8 * mebibyte);
     const client = new WireClient(rig);
-    // The journal is fast, and the entry log is written at about 1 MiB/s.
-    inject(rig.store.logs.disk, "open", "slow-entry-log", (open, path, mode, done) =>
-      open(path, mode, (error, file) => {
-        if (mode === "new" && path.includes("entries-"))
-          inject(file, "writeSynced", "slow-entry-log", (write, position, chunks, written) => {
-            const delay = Math.ceil((chunks[0].length / mebibyte) * second);
-            rig.clock.at(rig.clock.monotonic() + delay, () => write(position, chunks, written));
-          });
-        done(error, file);
-      }),
-    );
+    slowDownEntryLogs(rig);
     let [sent, answeredAt, gapMax] = [0, rig.clock.monotonic(), 0];
     while (client.responses.length < 5_000 && gapMax < 10 * second) {
       const answered = client.responses.length;
@@ -96,6 +100,25 @@ describe("a bookie under overload", () => {
     }
     expect(new Set(statuses(client))).to.deep.equal(new Set(["EOK"]));
     expect(gapMax, "adds wait for single chunks").to.be.within(500 * millisecond, 2 * second);
+  });
+
+  it("serves a light connection and reports the overload while a flush slows adds down @slow", () => {
+    const rig = new BookieRig(1, 8 * mebibyte);
+    const [heavy, light] = [new WireClient(rig), new WireClient(rig)];
+    slowDownEntryLogs(rig);
+    const [lightSentAt, lightLatencies, overloaded] = [[], [], []];
+    for (let step = 0, sent = 0; step < 1_000; step++) {
+      while (sent < heavy.responses.length + 600 && !heavy.isPaused) add(heavy, 1n, sent++);
+      if (step % 10 === 0) add(light, 2n, lightSentAt.push(rig.clock.monotonic()) - 1, "small");
+      rig.pass(20 * millisecond);
+      while (lightLatencies.length < light.responses.length)
+        lightLatencies.push(rig.clock.monotonic() - lightSentAt[lightLatencies.length]);
+      overloaded.push(rig.bookie.admission.load.isOverloaded);
+    }
+    expect(new Set([...statuses(heavy), ...statuses(light)])).to.deep.equal(new Set(["EOK"]));
+    expect(Math.max(...lightLatencies)).to.be.below(2 * second);
+    expect(lightLatencies.length).to.be.above(90);
+    expect(overloaded.filter(Boolean).length).to.be.above(600);
   });
 
   it("pauses a connection at its limit on requests, and refuses none of its adds", () => {

@@ -1,4 +1,3 @@
-import { LinkedQueue } from "../../../base/linked-queue.ts";
 import { type Micros, millisecond } from "../../../base/units.ts";
 import type { Clock, Timer } from "../../../io/clock.ts";
 import type { Ticket } from "../../../io/delay-window.ts";
@@ -25,10 +24,11 @@ export class AddAdmission {
   private readonly store: EntryStore;
   private readonly limits: BookieLimits;
   private readonly turns: FairAdmission<object>;
-  /** Adds whose turn has come while the bookie was short of memory. They fill the window, which bounds them. */
-  private readonly held = new LinkedQueue<{ readonly ticket: Ticket; readonly add: Add }>();
-  /** Armed while an add is held. */
-  private timer: Timer | undefined;
+  /**
+   * Armed while an add whose turn has come waits for memory. `turns` is paused exactly then, so at most one add is
+   * held, and the others still take turns.
+   */
+  private holdTimer: Timer | undefined;
   /** When an add first found the bookie out of memory; undefined once one has not. */
   private outOfMemorySince: Micros | undefined;
   private isStopped = false;
@@ -46,7 +46,7 @@ export class AddAdmission {
 
   /** Whether no request waits. */
   get isIdle(): boolean {
-    return this.held.size === 0 && this.turns.waitingBytes() === 0;
+    return this.holdTimer === undefined && this.turns.waitingBytes() === 0;
   }
 
   /** The journal or the entry logs have fallen so far behind that an add is refused. */
@@ -61,7 +61,8 @@ export class AddAdmission {
 
   /**
    * A flush frees memory only at its end, which on a slow disk is later than adds can wait. New entries therefore get
-   * half of the memory that it leaves at once, and the other half as it progresses. A stalled flush delays none.
+   * half of the memory that it leaves at once, and the other half as it progresses. Once it has written nothing
+   * for `memoryWaitMax`, they get the rest.
    */
   private get isAheadOfFlush(): boolean {
     const { flush, memoryBytes } = this.store;
@@ -94,9 +95,8 @@ export class AddAdmission {
 
   execute(ticket: Ticket, add: Add): void {
     if (this.isStopped) return;
-    if (this.held.size === 0 && !this.mustWait()) return this.serve(ticket, add);
-    this.held.push({ ticket, add });
-    this.checkMemorySoon();
+    if (this.mustWait()) this.hold(ticket, add);
+    else this.serve(ticket, add);
   }
 
   /** The ticket follows the journal, not the response, which may precede the sync or wait for the metadata. */
@@ -118,20 +118,19 @@ export class AddAdmission {
     return now - this.outOfMemorySince < this.limits.memoryWaitMax && !this.store.hasFailed;
   }
 
-  private checkMemorySoon(): void {
-    this.timer ??= this.clock.at(this.clock.monotonic() + memoryCheckInterval, () => {
-      this.timer = undefined;
-      for (let next = this.held.first; next !== undefined; next = this.held.first) {
-        if (this.mustWait()) return this.checkMemorySoon();
-        this.held.shift();
-        this.serve(next.ticket, next.add);
-      }
+  private hold(ticket: Ticket, add: Add): void {
+    this.turns.pause();
+    this.holdTimer = this.clock.at(this.clock.monotonic() + memoryCheckInterval, () => {
+      if (this.mustWait()) return this.hold(ticket, add);
+      this.holdTimer = undefined;
+      this.serve(ticket, add);
+      this.turns.resume();
     });
   }
 
   /** The adds that still wait are never executed. */
   stop(): void {
     this.isStopped = true;
-    this.timer?.cancel();
+    this.holdTimer?.cancel();
   }
 }
