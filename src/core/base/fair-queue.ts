@@ -5,6 +5,8 @@ import { kibibyte } from "./units.ts";
 const quantumBytes = 8 * kibibyte;
 /** The share of all bytes that idle sources may send ahead of their turn. */
 const expressShare = 1 / 8;
+/** Only the first item of a source may use this part of that allowance, so that one pipeline cannot take all of it. */
+const firstItemReserveBytes = quantumBytes / 2;
 
 interface Slot<Item> {
   readonly item: Item;
@@ -48,8 +50,7 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
       if (isExpress) this.scheduleFirst(lane);
       else this.schedule(lane);
       this.lanes.set(source, lane);
-    }
-    lane.isExpress &&= item.bytes <= this.expressCredit;
+    } else lane.isExpress &&= item.bytes <= this.expressCredit - firstItemReserveBytes;
     if (lane.isExpress) {
       this.expressCredit -= item.bytes;
       lane.credit += item.bytes;

@@ -60,6 +60,15 @@ describe("a fair queue", () => {
     }
   });
 
+  it("keeps an early turn for a light source after another has sent many small items", () => {
+    const queue = new FairQueue();
+    for (let n = 0; n < 2_400; n++) queue.push(n % 240, { bytes: 16_384 });
+    for (let n = 0; n < 64; n++) queue.push("pipelined", { bytes: 128 });
+    const item = { bytes: 200 };
+    queue.push("light", item);
+    expect(queue.shift()).to.equal(item);
+  });
+
   it("ends the early turn of a source whose small items never stop arriving", () => {
     const queue = new FairQueue();
     for (let n = 0; n < 1_000; n++) queue.push("busy", { bytes: 1_000 });
