@@ -4,8 +4,10 @@ import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
 const queueingDelay: Micros = 200 * millisecond;
 /** The window until a queue has been seen. It drains in `queueingDelay` at 10 Mbit/s. */
 const initialBytes = 256 * kibibyte;
-/** The same on a path that has been quick. The window then grows quickly, and many senders together send less. */
+/** The same if the base latency has recently been short. The window then grows quickly, and many senders together send less. */
 const quickInitialBytes = 64 * kibibyte;
+/** For this long after that, a longer base latency is attributed to other senders, not to distance. */
+const shortBaseMemory: Micros = 60 * second;
 const bytesMin = 32 * kibibyte;
 /** After this long without requests, the measured rate no longer applies. */
 const idleTimeMax: Micros = 2 * second;
@@ -64,8 +66,8 @@ export class DelayWindow {
   /** The latency without a queue. Any request lowers it; only one that was alone in flight raises it. */
   private baseLatency: Micros = Number.POSITIVE_INFINITY;
   private baseMeasuredAt: Micros = Number.NEGATIVE_INFINITY;
-  /** The base latency has once been short. If it is long now, the likely cause is other senders, not distance. */
-  private hasBeenQuick = false;
+  /** The last completion after which the base latency was short. */
+  private shortBaseAt: Micros = Number.NEGATIVE_INFINITY;
   /** Requests have exceeded the target latency behind others, so the window may fall below `initialBytes`. */
   private hasQueued = false;
   /** Only one request may be in flight, until one has measured the base latency. */
@@ -78,7 +80,8 @@ export class DelayWindow {
   }
 
   get windowBytes(): number {
-    const unprovenBytes = this.hasBeenQuick ? quickInitialBytes : initialBytes;
+    const isNear = !this.hasSlowBase || this.completedAt - this.shortBaseAt < shortBaseMemory;
+    const unprovenBytes = isNear ? quickInitialBytes : initialBytes;
     return Math.max(this.hasQueued ? bytesMin : unprovenBytes, this.rate * this.targetLatency);
   }
 
@@ -106,7 +109,7 @@ export class DelayWindow {
     const wasAlone =
       ticket.bytesAhead === 0 && this.inFlightBytes === 0 && completedMeanwhile === ticket.bytes;
     if (wasAlone || latency < this.baseLatency) this.baseLatency = latency;
-    if (!this.hasSlowBase) this.hasBeenQuick = true;
+    if (!this.hasSlowBase) this.shortBaseAt = now;
     if (wasAlone) {
       this.baseMeasuredAt = now;
       this.isProbing = false;

@@ -72,6 +72,7 @@ describe("a delay window", () => {
     };
     expect(windowAfter(170, 170)).to.equal(256 * kibibyte);
     expect(windowAfter(60, 170)).to.equal(64 * kibibyte);
+    expect(windowAfter(60, ...Array(70).fill(170)), "the peer has moved").to.equal(256 * kibibyte);
   });
 
   it("judges a delayed request by the longest recent latency", () => {
