@@ -70,9 +70,9 @@ function* recover(run: LoadRun, rate: number): Task<Micros> {
     const index = commitIndexes.highest;
     const haveBookiesCaughtUp = run.service.laggingAdds?.catchUp() ?? (() => true);
     yield* run.offer(rate, second);
-    const waitsForBookie = span < catchUpTimeMax && !haveBookiesCaughtUp();
-    if (commitIndexes.haveAllReached(index) && !waitsForBookie) return span;
-    const measured = `${seconds(span)} after the overload, a replica is still behind`;
+    if (span < catchUpTimeMax && !haveBookiesCaughtUp()) continue;
+    if (commitIndexes.haveAllReached(index)) return span;
+    const measured = `${seconds(span)} after the overload, a follower is still behind`;
     const expected = `it catches up within ${seconds(catchUpTimeMax)}`;
     yield* run.check("latency-recovers", span < catchUpTimeMax, measured, expected);
   }
