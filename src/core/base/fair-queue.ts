@@ -5,8 +5,8 @@ import { kibibyte } from "./units.ts";
 const quantumBytes = 8 * kibibyte;
 /** The share of all bytes that idle sources may send ahead of their turn. */
 const expressShare = 1 / 8;
-/** Only the first item of a source may use this part of that allowance, so that one pipeline cannot take all of it. */
-const firstItemReserveBytes = quantumBytes / 2;
+/** Further items join a source's early turn only up to this backlog, so that one pipeline cannot take that whole share. */
+const expressBacklogBytesMax = quantumBytes / 4;
 
 interface Slot<Item> {
   readonly item: Item;
@@ -50,7 +50,7 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
       if (isExpress) this.scheduleFirst(lane);
       else this.schedule(lane);
       this.lanes.set(source, lane);
-    } else lane.isExpress &&= item.bytes <= this.expressCredit - firstItemReserveBytes;
+    } else lane.isExpress &&= item.bytes <= Math.min(this.expressCredit, expressBacklogBytesMax - lane.bytes);
     if (lane.isExpress) {
       this.expressCredit -= item.bytes;
       lane.credit += item.bytes;

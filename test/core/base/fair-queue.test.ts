@@ -69,6 +69,13 @@ describe("a fair queue", () => {
     expect(queue.shift()).to.equal(item);
   });
 
+  it("lets ten light sources with three small items each go first", () => {
+    const queue = new FairQueue();
+    for (let n = 0; n < 2_400; n++) queue.push(n % 240, { bytes: 16_384 });
+    for (let n = 0; n < 30; n++) queue.push(`light ${n % 10}`, { bytes: 250 });
+    for (let n = 0; n < 30; n++) expect(queue.shift().bytes).to.equal(250);
+  });
+
   it("ends the early turn of a source whose small items never stop arriving", () => {
     const queue = new FairQueue();
     for (let n = 0; n < 1_000; n++) queue.push("busy", { bytes: 1_000 });
