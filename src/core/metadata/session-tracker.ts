@@ -34,10 +34,11 @@ interface LastContact {
    */
   readonly isLast: boolean;
   /**
-   * The latest time at which the session may have moved to another server, which does not know about its
-   * earlier activity; 0 if it never moved.
+   * A report of silence since an earlier time is ignored, because the client may have been answered without its
+   * author knowing: by another server before the session moved, or by a leader after the report was written.
+   * It never decreases within a term.
    */
-  readonly movedAt: Micros;
+  readonly reportsCountFrom: Micros;
 }
 
 /**
@@ -125,30 +126,35 @@ export class SessionTracker {
 
   /**
    * A new leader does not know what its predecessor observed, so every session gets its full timeout again.
-   * Any of them may just have moved, so reports about an earlier time are ignored too.
+   * The predecessor may answer for another report delay, so reports about an earlier time are ignored too.
    */
   private becomeLeader(): void {
     this.leading = true;
     this.disconnected.clear();
-    for (const session of this.options.state.sessions.keys())
-      this.lastContacts.set(session, { at: this.now, isLast: false, movedAt: this.now });
+    for (const { id, timeoutMs } of this.options.state.sessions.values()) {
+      const reportsCountFrom = this.now + this.reportDelayMax(timeoutMs);
+      this.record(id, { at: this.now, isLast: false, reportsCountFrom });
+    }
+  }
+
+  private record(session: bigint, contact: LastContact): void {
+    const known = this.lastContacts.get(session)?.reportsCountFrom ?? 0;
+    const reportsCountFrom = Math.max(known, contact.reportsCountFrom);
+    this.lastContacts.set(session, { at: contact.at, isLast: contact.isLast, reportsCountFrom });
   }
 
   /** Records a heartbeat from the log. */
   heard(session: bigint, hasMoved = false): void {
     if (!this.leading || !this.options.state.sessions.has(session)) return;
-    const movedAt = hasMoved ? this.now : (this.lastContacts.get(session)?.movedAt ?? 0);
-    this.lastContacts.set(session, { at: this.now, isLast: false, movedAt });
+    this.record(session, { at: this.now, isLast: false, reportsCountFrom: hasMoved ? this.now : 0 });
   }
 
   /** Records a report from the log of how long a session has been silent. */
   silent({ session, ageMs }: Silence): void {
     if (!this.leading || !this.options.state.sessions.has(session)) return;
     const at = this.now - ageMs * millisecond;
-    const { movedAt } = this.lastContacts.get(session) ?? { movedAt: 0 };
-    // Ignore a report that dates from before the session moved: the client may have been active on another
-    // server.
-    if (at >= movedAt) this.lastContacts.set(session, { at, isLast: true, movedAt });
+    const reportsCountFrom = this.lastContacts.get(session)?.reportsCountFrom ?? 0;
+    if (at >= reportsCountFrom) this.record(session, { at, isLast: true, reportsCountFrom });
   }
 
   /** A connection to this server has closed. Its session continues without one. */
@@ -156,7 +162,7 @@ export class SessionTracker {
     const { attachment } = connection;
     if (attachment === undefined) return;
     const heard = lastContactOn(connection);
-    if (this.leading) this.lastContacts.set(attachment.session, heard);
+    if (this.leading) this.record(attachment.session, heard);
     else if (heard.isLast) this.disconnected.set(attachment.session, heard.at);
   }
 
@@ -251,5 +257,6 @@ export class SessionTracker {
  * one. So until a resumed connection hears from the client, its silence proves nothing.
  */
 function lastContactOn({ heardAt, resumedAt }: ZooKeeperConnection): LastContact {
-  return { at: Math.max(heardAt, resumedAt), isLast: heardAt >= resumedAt, movedAt: resumedAt };
+  const at = Math.max(heardAt, resumedAt);
+  return { at, isLast: heardAt >= resumedAt, reportsCountFrom: at };
 }
