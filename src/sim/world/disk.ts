@@ -16,6 +16,8 @@ import { DirectoryTree } from "./sim-directory.ts";
 import { allZero, SimFile } from "./sim-file.ts";
 import type { TraceSink } from "./trace-sink.ts";
 
+const readOnlyPattern = /\/offsets-|\/ages$/;
+
 /** A past write, kept so that the simulator can later turn it into a misdirected write. */
 export interface WriteRecord {
   /** The write's number. */
@@ -406,9 +408,9 @@ export class SimDisk implements Disk {
   open(path: string, mode: "existing" | "new", done: Done<DiskFile>): void {
     const { world } = this;
     if (mode === "new") world.onNewFile?.(path);
-    // Reopening a file changes nothing, so a failure here counts as a read error. An existing offset table is
-    // only ever opened for reading.
-    const isRead = mode === "existing" && (this.known.has(path) || path.includes("/offsets-"));
+    // Reopening a file changes nothing, so a failure here counts as a read error. An existing offset table or
+    // age record is only ever opened for reading.
+    const isRead = mode === "existing" && (this.known.has(path) || readOnlyPattern.test(path));
     const work = isRead ? "read" : "write";
     this.known.add(path);
     world.submit(work, { path, bytes: 0, verb: mode === "new" ? "create" : "open" }, done, (failed) => {
