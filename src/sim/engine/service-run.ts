@@ -116,7 +116,7 @@ export class ServiceRun implements RunningService {
       const role = this.service?.roles[kind];
       if (role === undefined) throw new RangeError(`the scenario's service has no machines called ${kind}`);
       if (peers.length === 0) continue;
-      if (scenario.clientRoles?.includes(kind) !== true)
+      if (scenario.clientRoles?.includes(kind) !== true && !this.observesSmallGroup(role))
         this.wrongClocks.addKind(
           kind,
           peers.map(({ node }) => node),
@@ -126,6 +126,14 @@ export class ServiceRun implements RunningService {
     for (const checker of this.service?.checkers ?? []) world.trace.add(checker);
     const { service } = this;
     this.parts = service === undefined ? [] : [service, ...Object.values(service.roles)];
+  }
+
+  /** An observer can be promoted. Beside one or two voters, its wrong clock would then be part of a majority. */
+  private observesSmallGroup({ observes = [] }: Role): boolean {
+    return Object.entries(this.counts).some(
+      ([kind, count]) =>
+        count < 3 && this.service?.roles[kind]?.groups?.some((group) => observes.includes(group)),
+    );
   }
 
   private addKind(cluster: MachineKinds, role: Role, machines: readonly MachineAddress[]): void {
