@@ -445,9 +445,10 @@ export class MetadataServer implements StateListener {
   }
 
   connected(entry: ConnectEntry, outcome: Connected, index: number): void {
-    if (outcome === "opened" || outcome === "resumed")
-      this.sessionTracker.heard(entry.session, outcome === "resumed");
-    const local = entry.origin === this.origin ? this.connecting.get(entry.number) : undefined;
+    const isLocal = entry.origin === this.origin;
+    if (outcome === "opened") this.sessionTracker.opened(entry.session, isLocal);
+    if (outcome === "resumed") this.sessionTracker.resumed(entry.session, isLocal);
+    const local = isLocal ? this.connecting.get(entry.number) : undefined;
     // Every server numbers its entries from 1.
     if (local !== undefined) this.connecting.delete(entry.number);
     const before = this.attached.get(entry.session);

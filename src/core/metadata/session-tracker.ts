@@ -25,20 +25,15 @@ export interface SessionTrackerOptions {
   append(entry: AliveEntry, applied: () => void): void;
 }
 
-/** What the leader knows about a session. */
-interface LastContact {
-  readonly at: Micros;
+/** What the leader knows about the time until which a session's client may have been answered. */
+interface Activity {
+  /** According to the latest heartbeat, report of silence or closed connection. A report can lower it. */
+  reportedUntil: Micros;
   /**
-   * Whether that was the client's last activity. If false, there may be later activity that has not been
-   * reported yet.
+   * What no report can rule out, because its author may not have known of it: the responses of an earlier leader,
+   * of this leader, and on both connections of a move. It never decreases.
    */
-  readonly isLast: boolean;
-  /**
-   * A report of silence since an earlier time is ignored, because the client may have been answered without its
-   * author knowing: by another server before the session moved, or by a leader after the report was written.
-   * It never decreases within a term.
-   */
-  readonly reportsCountFrom: Micros;
+  floor: Micros;
 }
 
 /**
@@ -54,14 +49,15 @@ interface LastContact {
 export class SessionTracker {
   private readonly options: SessionTrackerOptions;
   /**
-   * Last contact with each session; empty unless this node is the leader. It is renewed in each term, because
-   * a session may have been active under another leader in between.
+   * By session; empty unless this node is the leader. It is cleared in each term, because a session may have
+   * been active under another leader in between.
    */
-  private readonly lastContacts = new Map<bigint, LastContact>();
+  private readonly activities = new Map<bigint, Activity>();
   /** Sessions whose connection to this server has closed, with the time of their last activity. */
   private readonly disconnected = new Map<bigint, Micros>();
-  /** Whether this node led at the last step, in `term`. `lastContacts` is valid only then. */
+  /** Whether this node led at the last step, in `term`. `activities` and `leadingSince` are valid only then. */
   private leading = false;
+  private leadingSince: Micros = 0;
   private term = 0;
   private steps = 0;
   /** The server's start time, until it has seen a leader. */
@@ -110,7 +106,7 @@ export class SessionTracker {
     this.steps += 1;
     if (!log.leads) {
       this.leading = false;
-      this.lastContacts.clear();
+      this.activities.clear();
       this.reportToLeader();
       return;
     }
@@ -124,50 +120,79 @@ export class SessionTracker {
     if (this.now - this.sweptAt >= limits.sweepInterval) this.sweep();
   }
 
-  /**
-   * A new leader does not know what its predecessor observed, so every session gets its full timeout again.
-   * The predecessor may answer for another report delay, so reports about an earlier time are ignored too.
-   */
   private becomeLeader(): void {
     this.leading = true;
+    this.leadingSince = this.now;
+    this.activities.clear();
     this.disconnected.clear();
-    for (const { id, timeoutMs } of this.options.state.sessions.values()) {
-      const reportsCountFrom = this.now + this.reportDelayMax(timeoutMs);
-      this.record(id, { at: this.now, isLast: false, reportsCountFrom });
-    }
   }
 
-  private record(session: bigint, contact: LastContact): void {
-    const known = this.lastContacts.get(session)?.reportsCountFrom ?? 0;
-    const reportsCountFrom = Math.max(known, contact.reportsCountFrom);
-    this.lastContacts.set(session, { at: contact.at, isLast: contact.isLast, reportsCountFrom });
+  /** Undefined if this node does not lead, or the session has ended. */
+  private activityOf(session: bigint): Activity | undefined {
+    if (!this.leading || !this.options.state.sessions.has(session)) return undefined;
+    let activity = this.activities.get(session);
+    if (activity === undefined) {
+      // An earlier leader writes nothing about its own clients, and may answer them for another report delay.
+      activity = { reportedUntil: 0, floor: this.leaseEnd(session, this.leadingSince) };
+      this.activities.set(session, activity);
+    }
+    return activity;
+  }
+
+  private leaseEnd(session: bigint, confirmedAt: Micros): Micros {
+    return confirmedAt + this.reportDelayMax(this.options.state.sessions.get(session)?.timeoutMs ?? 0);
+  }
+
+  /** The latest time at which any server may have answered the client. Its timeout counts from then. */
+  private answeredUntil(session: bigint): Micros {
+    const { reportedUntil = 0, floor = 0 } = this.activityOf(session) ?? {};
+    return Math.max(this.options.connections.get(session)?.heardAt ?? reportedUntil, floor);
+  }
+
+  /** Records a connect entry that has opened a session. @param isLocal whether this server proposed it. */
+  opened(session: bigint, isLocal: boolean): void {
+    if (isLocal && this.leading) this.activities.set(session, { reportedUntil: 0, floor: 0 });
+    this.heard(session);
+  }
+
+  /**
+   * Records a connect entry that has moved a session, before its previous connection is closed. The client may
+   * have abandoned the new connection and still use the previous one. If it has not, a report about the previous
+   * one may still be on its way, and must not end the lease of the new one.
+   */
+  resumed(session: bigint, isLocal: boolean): void {
+    const activity = this.activityOf(session);
+    if (activity === undefined) return;
+    const previousUntil = this.answeredUntil(session);
+    activity.floor = Math.max(previousUntil, isLocal ? this.now : this.leaseEnd(session, this.now));
+    this.heard(session);
   }
 
   /** Records a heartbeat from the log. */
-  heard(session: bigint, hasMoved = false): void {
-    if (!this.leading || !this.options.state.sessions.has(session)) return;
-    this.record(session, { at: this.now, isLast: false, reportsCountFrom: hasMoved ? this.now : 0 });
+  heard(session: bigint): void {
+    const activity = this.activityOf(session);
+    if (activity !== undefined) activity.reportedUntil = this.leaseEnd(session, this.now);
   }
 
   /** Records a report from the log of how long a session has been silent. */
   silent({ session, ageMs }: Silence): void {
-    if (!this.leading || !this.options.state.sessions.has(session)) return;
-    const at = this.now - ageMs * millisecond;
-    const reportsCountFrom = this.lastContacts.get(session)?.reportsCountFrom ?? 0;
-    if (at >= reportsCountFrom) this.record(session, { at, isLast: true, reportsCountFrom });
+    const activity = this.activityOf(session);
+    if (activity !== undefined) activity.reportedUntil = this.now - ageMs * millisecond;
   }
 
   /** A connection to this server has closed. Its session continues without one. */
   connectionClosed(connection: ZooKeeperConnection): void {
-    const { attachment } = connection;
+    const { attachment, heardAt } = connection;
     if (attachment === undefined) return;
-    const heard = lastContactOn(connection);
-    if (this.leading) this.record(attachment.session, heard);
-    else if (heard.isLast) this.disconnected.set(attachment.session, heard.at);
+    const activity = this.activityOf(attachment.session);
+    if (activity !== undefined) {
+      activity.reportedUntil = heardAt;
+      activity.floor = Math.max(activity.floor, heardAt);
+    } else if (isHeardSinceResume(connection)) this.disconnected.set(attachment.session, heardAt);
   }
 
   sessionEnded(session: bigint): void {
-    this.lastContacts.delete(session);
+    this.activities.delete(session);
     this.disconnected.delete(session);
   }
 
@@ -175,10 +200,7 @@ export class SessionTracker {
     const { state, connections, log, tag } = this.options;
     const silent: bigint[] = [];
     for (const { id, timeoutMs } of state.sessions.values()) {
-      const local = connections.get(id);
-      const heard = local === undefined ? this.lastContacts.get(id) : lastContactOn(local);
-      const reportDelay = heard?.isLast === true ? 0 : this.reportDelayMax(timeoutMs);
-      if (heard !== undefined && this.now < heard.at + timeoutMs * millisecond + reportDelay) continue;
+      if (this.now < this.answeredUntil(id) + timeoutMs * millisecond) continue;
       if (silent.push(id) >= entryItemsMax) break;
     }
     if (silent.length === 0) return;
@@ -240,7 +262,7 @@ export class SessionTracker {
       const { attachment, heardAt, leaseRequestedAt, silenceReportedAt } = connection;
       if (attachment === undefined || heardAt > leaseRequestedAt || silenceReportedAt >= heardAt) continue;
       if (this.now - heardAt < (attachment.timeoutMs * millisecond) / 2) continue;
-      if (!lastContactOn(connection).isLast) continue;
+      if (!isHeardSinceResume(connection)) continue;
       if (silent.length >= entryItemsMax) break;
       connection.silenceReportedAt = this.now;
       // The leader will now drop the extra delay, so revoke the lease. If the client resumes, its responses
@@ -254,9 +276,9 @@ export class SessionTracker {
 
 /**
  * A connect entry can reach the log long after the client abandoned that connection and continued on another
- * one. So until a resumed connection hears from the client, its silence proves nothing.
+ * one. So until a resumed connection hears from the client, its silence is not reported: a leader of 0.5 would
+ * rely on that report.
  */
-function lastContactOn({ heardAt, resumedAt }: ZooKeeperConnection): LastContact {
-  const at = Math.max(heardAt, resumedAt);
-  return { at, isLast: heardAt >= resumedAt, reportsCountFrom: at };
+function isHeardSinceResume({ heardAt, resumedAt }: ZooKeeperConnection): boolean {
+  return heardAt >= resumedAt;
 }

@@ -1,7 +1,9 @@
 import { expect } from "chai";
 import { millisecond } from "#core/base/units";
 import { defaultMetadataLimits } from "#core/metadata/limits";
+import { decodeEntry } from "#core/metadata/log-entry";
 import { SessionTracker } from "#core/metadata/session-tracker";
+import { ScriptedEnsemble } from "./support/scripted-ensemble.ts";
 
 const session = 1n;
 const timeoutMs = 3_000;
@@ -45,7 +47,7 @@ describe("a leader that receives a report of silence", () => {
     expect(expiryTime()).to.be.within(2_000 + timeoutMs, 2_000 + timeoutMs + tickMs);
   });
 
-  it("ignores it if it has answered the client itself since", () => {
+  it("counts from its own response, if that was later", () => {
     const { tracker, runUntil, expiryTime } = newLeader();
     runUntil(3_000);
     tracker.connectionClosed({ attachment: { session }, heardAt: 3_000 * millisecond, resumedAt: 0 });
@@ -54,10 +56,34 @@ describe("a leader that receives a report of silence", () => {
     expect(expiryTime()).to.be.at.least(3_000 + timeoutMs);
   });
 
-  it("ignores it if its predecessor may have answered the client since", () => {
+  it("allows for later responses by its predecessor", () => {
     const { tracker, runUntil, expiryTime } = newLeader();
     runUntil(1_600);
     tracker.silent({ session, ageMs: 1_500 });
     expect(expiryTime()).to.be.at.least(reportDelayMs + timeoutMs);
+  });
+});
+
+// A leader of 0.5 relies on every report, even if the client has abandoned the connection that it covers.
+describe("a follower with a resumed connection", () => {
+  function reportsAfter(useConnection) {
+    const ensemble = new ScriptedEnsemble(2);
+    const [leader, follower] = ensemble.members;
+    const previous = ensemble.connect(leader);
+    ensemble.runUntil(100);
+    const client = ensemble.connect(follower, previous.session());
+    ensemble.runUntil(200);
+    useConnection(client);
+    ensemble.runUntil(8_000);
+    return ensemble.bodies.flatMap((body) => decodeEntry(body).silent ?? []);
+  }
+
+  it("reports no silence before it has heard from the client", () => {
+    expect(reportsAfter(() => {})).to.have.length(0);
+    expect(reportsAfter((client) => client.reset())).to.have.length(0);
+  });
+
+  it("reports the silence that follows a request", () => {
+    expect(reportsAfter((client) => client.ping())).to.have.length(1);
   });
 });

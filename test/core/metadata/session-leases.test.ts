@@ -1,0 +1,162 @@
+import { expect } from "chai";
+import fc from "fast-check";
+import { ScriptedEnsemble, timeoutMs } from "./support/scripted-ensemble.ts";
+
+/** Runs until the session expires, which must be at least one timeout after the last answered ping. */
+function expectExpiryAfter(ensemble, pingAtMs) {
+  while (ensemble.committed.sessions.size > 0 && ensemble.nowMs < 100_000)
+    ensemble.runUntil(ensemble.nowMs + 10);
+  expect(ensemble.nowMs).to.be.within(pingAtMs + timeoutMs, pingAtMs + 2 * timeoutMs);
+}
+
+function ping(client) {
+  client.ping();
+  expect(client.reply().err).to.equal(0);
+}
+
+describe("a session lasts for its timeout after the last response", () => {
+  it("if a report about its previous connection is committed after the resume", () => {
+    const ensemble = new ScriptedEnsemble(2);
+    const [, follower] = ensemble.members;
+    const previous = ensemble.connect(follower);
+    ensemble.runUntil(970);
+    const session = previous.session();
+    ping(previous);
+    previous.reset();
+    follower.isHolding = true;
+    const client = ensemble.connect(follower, session);
+    ensemble.runUntil(1_010);
+    ensemble.release(follower);
+    client.session();
+    ensemble.runUntil(1_070);
+    ensemble.release(follower);
+    ensemble.runUntil(4_300);
+    ping(client);
+    expectExpiryAfter(ensemble, 4_300);
+  });
+
+  it("if an abandoned resume and a report are committed while the client's server is cut off", () => {
+    const ensemble = new ScriptedEnsemble(3);
+    const [, slow, current] = ensemble.members;
+    const previous = ensemble.connect(slow);
+    ensemble.runUntil(900);
+    const session = previous.session();
+    ping(previous);
+    previous.reset();
+    slow.isHolding = true;
+    const abandoned = ensemble.connect(slow, session);
+    ensemble.runUntil(1_200);
+    abandoned.reset();
+    const client = ensemble.connect(current, session);
+    ensemble.runUntil(1_300);
+    client.session();
+    ensemble.cutOff(current);
+    ensemble.release(slow);
+    ensemble.runUntil(1_500);
+    ensemble.release(slow);
+    ensemble.runUntil(4_500);
+    ping(client);
+    expectExpiryAfter(ensemble, 4_500);
+  });
+
+  it("if an abandoned resume reaches the leader together with a request", () => {
+    const ensemble = new ScriptedEnsemble(2);
+    const [leader, follower] = ensemble.members;
+    const client = ensemble.connect(follower);
+    ensemble.runUntil(900);
+    const session = client.session();
+    ensemble.cutOff(follower);
+    ensemble.connect(leader, session).ping();
+    ensemble.runUntil(4_500);
+    ping(client);
+    expectExpiryAfter(ensemble, 4_500);
+  });
+
+  it("if a new leader finds its opening and an old report among the entries that it has yet to apply", () => {
+    const ensemble = new ScriptedEnsemble(3);
+    const [, predecessor, successor] = ensemble.members;
+    successor.isApplying = false;
+    const client = ensemble.connect(predecessor);
+    ensemble.runUntil(100);
+    client.session();
+    ensemble.runUntil(5_600);
+    ensemble.elect(predecessor);
+    for (let timeMs = 6_000; timeMs <= 15_000; timeMs += 3_000) {
+      ensemble.runUntil(timeMs);
+      ping(client);
+    }
+    ensemble.cutOff(predecessor);
+    ensemble.runUntil(15_900);
+    ensemble.elect(successor);
+    ensemble.runUntil(16_010);
+    successor.isApplying = true;
+    ensemble.apply();
+    expectExpiryAfter(ensemble, 15_000);
+  });
+
+  it("in any order of pings, resumes, delayed entries and elections", () => {
+    const kinds = ["ping", "resume", "reset", "hold", "release", "cut off", "reconnect", "elect"];
+    const step = fc.record({
+      kind: fc.constantFrom(...kinds),
+      target: fc.nat(2),
+      pauseMs: fc.constantFrom(0, 10, 60, 500, 1_500, 3_000, 5_200),
+    });
+    fc.assert(fc.property(fc.nat(2), fc.array(step, { maxLength: 20, size: "max" }), checkSchedule), {
+      numRuns: 500,
+      examples: [
+        [
+          1,
+          [
+            { kind: "cut off", target: 1, pauseMs: 0 },
+            { kind: "resume", target: 0, pauseMs: 0 },
+          ],
+        ],
+      ],
+    });
+  });
+});
+
+function checkSchedule(firstServer, steps) {
+  const ensemble = new ScriptedEnsemble(3);
+  const first = ensemble.connect(ensemble.members[firstServer]);
+  ensemble.runUntil(100);
+  const session = first.session();
+  // The nth frame on a connection answers its nth request.
+  const connections = [{ client: first, member: ensemble.members[firstServer], sentAtMs: [] }];
+  let expiredAtMs: number | undefined;
+  ensemble.onCommit = () => {
+    if (ensemble.committed.sessions.size === 0) expiredAtMs ??= ensemble.nowMs;
+  };
+  const sendPing = ({ client, sentAtMs }) => {
+    if (client.isOver) return;
+    sentAtMs.push(ensemble.nowMs);
+    client.ping();
+  };
+  for (const { kind, target, pauseMs } of steps) {
+    const member = ensemble.members[target];
+    const connection = connections.at(-1 - (target >> 1)) ?? connections[0];
+    if (kind === "ping") sendPing(connection);
+    // The response to the connect request may report that the session has expired, so it promises nothing here.
+    if (kind === "resume")
+      connections.push({ client: ensemble.connect(member, session), member, sentAtMs: [undefined] });
+    if (kind === "reset") connection.client.reset();
+    if (kind === "hold") member.isHolding = true;
+    if (kind === "release") ensemble.release(member);
+    if (kind === "cut off") ensemble.cutOff(member);
+    if (kind === "reconnect") ensemble.reconnect(member);
+    if (kind === "elect") ensemble.elect(member, { cutsOff: pauseMs > 1_000 });
+    ensemble.runUntil(ensemble.nowMs + pauseMs);
+  }
+  // Use up every lease that the leader cannot know about.
+  ensemble.reconnect(ensemble.leader);
+  for (const member of ensemble.members) if (member !== ensemble.leader) ensemble.cutOff(member);
+  for (let round = 0; round < 12; round++) {
+    for (const connection of connections) if (connection.member !== ensemble.leader) sendPing(connection);
+    ensemble.runUntil(ensemble.nowMs + 500);
+  }
+  ensemble.runUntil(ensemble.nowMs + 3 * timeoutMs);
+  expect(expiredAtMs).to.be.a("number");
+  const answeredAtMs = connections.flatMap(({ client, sentAtMs }) => sentAtMs.slice(0, client.waiting));
+  for (const timeMs of answeredAtMs)
+    if (timeMs !== undefined) expect(expiredAtMs).to.be.at.least(timeMs + timeoutMs);
+}
