@@ -42,6 +42,7 @@ interface QueuedEntry {
 /**
  * One server's access to the metadata group's log. The leader appends to its own log directly. All other entries
  * go through a single session of a log client, which finds the leader and preserves their order across elections.
+ * An entry that has failed may still be committed, also after later ones.
  */
 export class EnsembleLog implements MetadataLog {
   private readonly self: NodeId;

@@ -17,6 +17,7 @@ import type { MetadataLimits } from "./limits.ts";
 import { type ConnectEntry, encodeEntry, type MetadataEntry, type RequestEntry } from "./log-entry.ts";
 import type { ConnectRequest } from "./records.ts";
 import type { Refusal } from "./refusal.ts";
+import type { Session } from "./session.ts";
 import { SessionTracker } from "./session-tracker.ts";
 import type { Connected, MetadataState, StateListener } from "./state.ts";
 import type { Change } from "./transaction.ts";
@@ -444,10 +445,10 @@ export class MetadataServer implements StateListener {
     if (events !== undefined) for (const change of changes) events.emit(changeEvent(change, this.state.zxid));
   }
 
-  connected(entry: ConnectEntry, outcome: Connected, index: number): void {
+  connected(entry: ConnectEntry, outcome: Connected, index: number, previous: Session | undefined): void {
     const isLocal = entry.origin === this.origin;
-    if (outcome === "opened") this.sessionTracker.opened(entry.session, isLocal);
-    if (outcome === "resumed") this.sessionTracker.resumed(entry.session, isLocal);
+    if (outcome === "opened") this.sessionTracker.opened(entry, isLocal);
+    if (outcome === "resumed") this.sessionTracker.resumed(entry, isLocal, previous?.timeoutMs ?? 0);
     const local = isLocal ? this.connecting.get(entry.number) : undefined;
     // Every server numbers its entries from 1.
     if (local !== undefined) this.connecting.delete(entry.number);
@@ -492,7 +493,7 @@ export class MetadataServer implements StateListener {
   }
 
   answered(entry: RequestEntry, write: Write | undefined, outcome: Outcome | undefined): void {
-    if (write !== undefined) this.sessionTracker.heard(entry.session);
+    if (write !== undefined) this.sessionTracker.heard(entry.session, entry);
     this.settle(entry, write === undefined || outcome === undefined ? undefined : { write, outcome });
   }
 
@@ -510,11 +511,8 @@ export class MetadataServer implements StateListener {
 
   passed(entry: MetadataEntry): void {
     if (entry.kind === "alive") {
-      for (const session of entry.sessions) this.sessionTracker.heard(session);
-      // Ignore the silence of a session that has since moved to another server.
-      for (const silence of entry.silent)
-        if (this.state.sessions.get(silence.session)?.origin === entry.origin)
-          this.sessionTracker.silent(silence);
+      for (const session of entry.sessions) this.sessionTracker.heard(session, entry);
+      for (const silence of entry.silent) this.sessionTracker.silent(silence, entry);
     }
     this.settle(entry, undefined);
   }

@@ -4,7 +4,7 @@ import type { Events } from "../io/events.ts";
 import type { ZooKeeperConnection } from "./connection.ts";
 import { sessionEvent } from "./events.ts";
 import type { MetadataLimits } from "./limits.ts";
-import { type AliveEntry, encodeEntry, type Silence, type Tag } from "./log-entry.ts";
+import { type AliveEntry, type ConnectEntry, encodeEntry, type Silence, type Tag } from "./log-entry.ts";
 import type { MetadataLog } from "./server.ts";
 import type { MetadataState } from "./state.ts";
 import { planSweep } from "./sweep.ts";
@@ -34,6 +34,8 @@ interface Activity {
    * of this leader, and on both connections of a move. It never decreases.
    */
   floor: Micros;
+  /** The highest entry number among the heartbeats that the session's current server has written for it. */
+  heartbeatNumber: number;
 }
 
 /**
@@ -55,6 +57,11 @@ export class SessionTracker {
   private readonly activities = new Map<bigint, Activity>();
   /** Sessions whose connection to this server has closed, with the time of their last activity. */
   private readonly disconnected = new Map<bigint, Micros>();
+  /**
+   * Sessions that were resumed with a shorter timeout, with the time until which their client may rely on the
+   * longer one. Followers keep it too, because the state has only the latest timeout.
+   */
+  private readonly longerLeases = new Map<bigint, Micros>();
   /** Whether this node led at the last step, in `term`. `activities` and `leadingSince` are valid only then. */
   private leading = false;
   private leadingSince: Micros = 0;
@@ -103,6 +110,8 @@ export class SessionTracker {
       this.leaderSeenAt = this.now;
       this.hasSeenLeader = true;
     }
+    for (const [session, until] of this.longerLeases)
+      if (until <= this.now) this.longerLeases.delete(session);
     this.steps += 1;
     if (!log.leads) {
       this.leading = false;
@@ -133,7 +142,7 @@ export class SessionTracker {
     let activity = this.activities.get(session);
     if (activity === undefined) {
       // An earlier leader writes nothing about its own clients, and may answer them for another report delay.
-      activity = { reportedUntil: 0, floor: this.leaseEnd(session, this.leadingSince) };
+      activity = { reportedUntil: 0, floor: this.leaseEnd(session, this.leadingSince), heartbeatNumber: 0 };
       this.activities.set(session, activity);
     }
     return activity;
@@ -150,9 +159,10 @@ export class SessionTracker {
   }
 
   /** Records a connect entry that has opened a session. @param isLocal whether this server proposed it. */
-  opened(session: bigint, isLocal: boolean): void {
-    if (isLocal && this.leading) this.activities.set(session, { reportedUntil: 0, floor: 0 });
-    this.heard(session);
+  opened(entry: ConnectEntry, isLocal: boolean): void {
+    if (isLocal && this.leading)
+      this.activities.set(entry.session, { reportedUntil: 0, floor: 0, heartbeatNumber: 0 });
+    this.heard(entry.session, entry);
   }
 
   /**
@@ -160,24 +170,42 @@ export class SessionTracker {
    * have abandoned the new connection and still use the previous one. If it has not, a report about the previous
    * one may still be on its way, and must not end the lease of the new one.
    */
-  resumed(session: bigint, isLocal: boolean): void {
+  resumed(entry: ConnectEntry, isLocal: boolean, previousTimeoutMs: number): void {
+    const { session } = entry;
+    if (entry.timeoutMs < previousTimeoutMs) {
+      const reliedOnUntil =
+        this.now + this.reportDelayMax(previousTimeoutMs) + previousTimeoutMs * millisecond;
+      this.longerLeases.set(session, Math.max(reliedOnUntil, this.longerLeases.get(session) ?? 0));
+    }
     const activity = this.activityOf(session);
     if (activity === undefined) return;
     const previousUntil = this.answeredUntil(session);
     activity.floor = Math.max(previousUntil, isLocal ? this.now : this.leaseEnd(session, this.now));
-    this.heard(session);
+    activity.heartbeatNumber = 0;
+    this.heard(session, entry);
   }
 
   /** Records a heartbeat from the log. */
-  heard(session: bigint): void {
+  heard(session: bigint, tag: Tag): void {
     const activity = this.activityOf(session);
-    if (activity !== undefined) activity.reportedUntil = this.leaseEnd(session, this.now);
+    if (activity === undefined) return;
+    activity.reportedUntil = this.leaseEnd(session, this.now);
+    if (this.isFromCurrentServer(session, tag))
+      activity.heartbeatNumber = Math.max(activity.heartbeatNumber, tag.number);
   }
 
-  /** Records a report from the log of how long a session has been silent. */
-  silent({ session, ageMs }: Silence): void {
+  /**
+   * Records a report from the log of how long a session has been silent, unless the session has since moved to
+   * another server, or a later heartbeat has overtaken the report.
+   */
+  silent({ session, ageMs }: Silence, tag: Tag): void {
     const activity = this.activityOf(session);
-    if (activity !== undefined) activity.reportedUntil = this.now - ageMs * millisecond;
+    if (activity === undefined || !this.isFromCurrentServer(session, tag)) return;
+    if (tag.number >= activity.heartbeatNumber) activity.reportedUntil = this.now - ageMs * millisecond;
+  }
+
+  private isFromCurrentServer(session: bigint, { origin }: Tag): boolean {
+    return this.options.state.sessions.get(session)?.origin === origin;
   }
 
   /** A connection to this server has closed. Its session continues without one. */
@@ -201,6 +229,7 @@ export class SessionTracker {
     const silent: bigint[] = [];
     for (const { id, timeoutMs } of state.sessions.values()) {
       if (this.now < this.answeredUntil(id) + timeoutMs * millisecond) continue;
+      if (this.longerLeases.has(id)) continue;
       if (silent.push(id) >= entryItemsMax) break;
     }
     if (silent.length === 0) return;

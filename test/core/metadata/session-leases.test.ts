@@ -94,11 +94,53 @@ describe("a session lasts for its timeout after the last response", () => {
     expectExpiryAfter(ensemble, 15_000);
   });
 
+  for (const elects of [false, true])
+    it(`if later heartbeats overtake a report${elects ? ", across an election" : ""}`, () => {
+      const ensemble = new ScriptedEnsemble(3);
+      const [, follower, successor] = ensemble.members;
+      const client = ensemble.connect(follower);
+      ensemble.runUntil(100);
+      client.session();
+      follower.isHolding = true;
+      ensemble.runUntil(5_600);
+      const [report] = follower.held.splice(0);
+      follower.isHolding = false;
+      if (elects) ensemble.elect(successor);
+      for (let timeMs = 6_100; timeMs <= 21_100; timeMs += 3_000) {
+        ensemble.runUntil(timeMs);
+        client.ping();
+        ensemble.runUntil(timeMs + 600);
+        expect(client.reply().err).to.equal(0);
+      }
+      ensemble.commit(report);
+      ensemble.cutOff(follower);
+      ensemble.runUntil(25_900);
+      ping(client);
+      expectExpiryAfter(ensemble, 25_900);
+    });
+
+  for (const elects of [false, true])
+    it(`if an abandoned resume asks for a shorter timeout${elects ? ", across an election" : ""}`, () => {
+      const ensemble = new ScriptedEnsemble(3);
+      const [, follower, other] = ensemble.members;
+      const client = ensemble.connect(follower);
+      ensemble.runUntil(900);
+      const session = client.session();
+      ensemble.cutOff(follower);
+      ensemble.connect(other, session, 4_000).reset();
+      ensemble.runUntil(1_000);
+      if (elects) ensemble.elect(other);
+      ensemble.runUntil(4_500);
+      ping(client);
+      expectExpiryAfter(ensemble, 4_500);
+    });
+
   it("in any order of pings, resumes, delayed entries and elections", () => {
-    const kinds = ["ping", "resume", "reset", "hold", "release", "cut off", "reconnect", "elect"];
+    const kinds = ["ping", "resume", "reset", "hold", "release", "overtake", "cut off", "reconnect", "elect"];
     const step = fc.record({
       kind: fc.constantFrom(...kinds),
       target: fc.nat(2),
+      requestedMs: fc.constantFrom(timeoutMs, timeoutMs, 4_000),
       pauseMs: fc.constantFrom(0, 10, 60, 500, 1_500, 3_000, 5_200),
     });
     fc.assert(fc.property(fc.nat(2), fc.array(step, { maxLength: 20, size: "max" }), checkSchedule), {
@@ -122,7 +164,9 @@ function checkSchedule(firstServer, steps) {
   ensemble.runUntil(100);
   const session = first.session();
   // The nth frame on a connection answers its nth request.
-  const connections = [{ client: first, member: ensemble.members[firstServer], sentAtMs: [] }];
+  const connections = [
+    { client: first, member: ensemble.members[firstServer], grantedMs: timeoutMs, sentAtMs: [] },
+  ];
   let expiredAtMs: number | undefined;
   ensemble.onCommit = () => {
     if (ensemble.committed.sessions.size === 0) expiredAtMs ??= ensemble.nowMs;
@@ -132,16 +176,19 @@ function checkSchedule(firstServer, steps) {
     sentAtMs.push(ensemble.nowMs);
     client.ping();
   };
-  for (const { kind, target, pauseMs } of steps) {
+  for (const { kind, target, pauseMs, requestedMs = timeoutMs } of steps) {
     const member = ensemble.members[target];
     const connection = connections.at(-1 - (target >> 1)) ?? connections[0];
     if (kind === "ping") sendPing(connection);
     // The response to the connect request may report that the session has expired, so it promises nothing here.
-    if (kind === "resume")
-      connections.push({ client: ensemble.connect(member, session), member, sentAtMs: [undefined] });
+    if (kind === "resume") {
+      const client = ensemble.connect(member, session, requestedMs);
+      connections.push({ client, member, grantedMs: requestedMs, sentAtMs: [undefined] });
+    }
     if (kind === "reset") connection.client.reset();
     if (kind === "hold") member.isHolding = true;
     if (kind === "release") ensemble.release(member);
+    if (kind === "overtake") ensemble.overtake(member);
     if (kind === "cut off") ensemble.cutOff(member);
     if (kind === "reconnect") ensemble.reconnect(member);
     if (kind === "elect") ensemble.elect(member, { cutsOff: pauseMs > 1_000 });
@@ -156,7 +203,7 @@ function checkSchedule(firstServer, steps) {
   }
   ensemble.runUntil(ensemble.nowMs + 3 * timeoutMs);
   expect(expiredAtMs).to.be.a("number");
-  const answeredAtMs = connections.flatMap(({ client, sentAtMs }) => sentAtMs.slice(0, client.waiting));
-  for (const timeMs of answeredAtMs)
-    if (timeMs !== undefined) expect(expiredAtMs).to.be.at.least(timeMs + timeoutMs);
+  for (const { client, grantedMs, sentAtMs } of connections)
+    for (const timeMs of sentAtMs.slice(0, client.waiting))
+      if (timeMs !== undefined) expect(expiredAtMs).to.be.at.least(timeMs + grantedMs);
 }

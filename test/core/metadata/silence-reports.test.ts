@@ -18,7 +18,7 @@ function newLeader() {
     hasExpired = true;
   };
   const tracker = new SessionTracker({
-    state: { index: 1, sessions: new Map([[session, { id: session, timeoutMs }]]) },
+    state: { index: 1, sessions: new Map([[session, { id: session, timeoutMs, origin: 2 }]]) },
     log: { hasLeader: true, leads: true, term: 1, propose },
     clock: { monotonic: () => nowMs * millisecond },
     limits: { ...defaultMetadataLimits, tick: tickMs * millisecond, sweepInterval: Number.POSITIVE_INFINITY },
@@ -41,9 +41,9 @@ describe("a leader that receives a report of silence", () => {
   it("expires the session one timeout after the reported activity", () => {
     const { tracker, runUntil, expiryTime } = newLeader();
     runUntil(2_000);
-    tracker.heard(session);
+    tracker.heard(session, { origin: 2, number: 1 });
     runUntil(3_500);
-    tracker.silent({ session, ageMs: 1_500 });
+    tracker.silent({ session, ageMs: 1_500 }, { origin: 2, number: 2 });
     expect(expiryTime()).to.be.within(2_000 + timeoutMs, 2_000 + timeoutMs + tickMs);
   });
 
@@ -52,14 +52,14 @@ describe("a leader that receives a report of silence", () => {
     runUntil(3_000);
     tracker.connectionClosed({ attachment: { session }, heardAt: 3_000 * millisecond, resumedAt: 0 });
     runUntil(3_500);
-    tracker.silent({ session, ageMs: 1_500 });
+    tracker.silent({ session, ageMs: 1_500 }, { origin: 2, number: 2 });
     expect(expiryTime()).to.be.at.least(3_000 + timeoutMs);
   });
 
   it("allows for later responses by its predecessor", () => {
     const { tracker, runUntil, expiryTime } = newLeader();
     runUntil(1_600);
-    tracker.silent({ session, ageMs: 1_500 });
+    tracker.silent({ session, ageMs: 1_500 }, { origin: 2, number: 2 });
     expect(expiryTime()).to.be.at.least(reportDelayMs + timeoutMs);
   });
 });

@@ -20,10 +20,13 @@ export class ScriptedEnsemble {
   onCommit;
   leader;
   term = 1;
+  /** The number of entries of earlier terms. */
+  termStart = 0;
 
   constructor(size) {
     this.members = Array.from({ length: size }, () => ({
       state: new MetadataState(),
+      appliedCount: 0,
       isApplying: true,
       isHolding: false,
       held: [],
@@ -51,7 +54,9 @@ export class ScriptedEnsemble {
       },
       get confirmedAt() {
         if (member.deposedAt !== undefined) return member.deposedAt;
-        return this.leads && member.isApplying ? clock.monotonic() : Number.NEGATIVE_INFINITY;
+        // As in `LocalGroup`, a leader first applies the entries of its predecessors.
+        const isCurrent = member.isApplying && member.appliedCount >= ensemble.termStart;
+        return this.leads && isCurrent ? clock.monotonic() : Number.NEGATIVE_INFINITY;
       },
       hasLeader: true,
       isMember: true,
@@ -82,6 +87,11 @@ export class ScriptedEnsemble {
     if (member.held.length > 0) this.commit(member.held.shift());
   }
 
+  /** Commits the newest one instead, as happens when the earlier ones have timed out but are still on their way. */
+  overtake(member) {
+    if (member.held.length > 0) this.commit(member.held.pop());
+  }
+
   commit(body) {
     this.committed.apply({ index: this.bodies.length, term: 1, body });
     this.bodies.push(body);
@@ -90,9 +100,11 @@ export class ScriptedEnsemble {
   }
 
   apply() {
-    for (const { state, isApplying } of this.members)
-      for (let index = state.index + 1; isApplying && index < this.bodies.length; index++)
-        state.apply({ index, term: 1, body: this.bodies[index] });
+    for (const member of this.members)
+      while (member.isApplying && member.appliedCount < this.bodies.length) {
+        member.state.apply({ index: member.appliedCount, term: 1, body: this.bodies[member.appliedCount] });
+        member.appliedCount += 1;
+      }
   }
 
   /** A predecessor that is cut off goes on as a leader, with its last confirmation, until it reconnects. */
@@ -104,6 +116,7 @@ export class ScriptedEnsemble {
     }
     this.leader = member;
     this.term += 1;
+    this.termStart = this.bodies.length;
     member.term = this.term;
     member.deposedAt = undefined;
   }
@@ -119,9 +132,9 @@ export class ScriptedEnsemble {
     while (member.held.length > 0) this.release(member);
   }
 
-  connect({ server }, session) {
+  connect({ server }, session, requestedMs = timeoutMs) {
     const client = new TestClient(new RawClient(server, this.clock));
-    client.greet(timeoutMs, session);
+    client.greet(requestedMs, session);
     return client;
   }
 }
