@@ -65,8 +65,10 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   leaseRequestedAt: Micros = 0;
   /** The time of the latest such heartbeat that the log has committed. */
   leaseConfirmedAt: Micros = 0;
-  /** When this server reported to the leader that the client is silent. */
+  /** When this server reported to the leader that the client is silent, or decided not to. */
   silenceReportedAt: Micros = 0;
+  /** The entries of this connection that have a number, but still wait for admission to the log. */
+  queuedEntries = 0;
   /** When the connection took over its session from another one; 0 if it created the session. */
   resumedAt: Micros = 0;
   /** Set once, when the connect entry is applied. No request is handled before that. */

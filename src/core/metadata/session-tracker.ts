@@ -277,7 +277,7 @@ export class SessionTracker {
     });
   }
 
-  /** Clients that have disconnected, or have been silent for half of their timeout. Each is reported once. */
+  /** Clients that have disconnected, or have been silent for half of their timeout. Each is reported at most once. */
   private silences(): Silence[] {
     const silent: Silence[] = [];
     const add = (session: bigint, heardAt: Micros): void =>
@@ -294,6 +294,8 @@ export class SessionTracker {
       if (!isHeardSinceResume(connection)) continue;
       if (silent.length >= entryItemsMax) break;
       connection.silenceReportedAt = this.now;
+      // A queued write will renew the lease. It has a lower number than a report, so it would not cancel a late one.
+      if (connection.queuedEntries > 0) continue;
       // The leader will now drop the extra delay, so revoke the lease. If the client resumes, its responses
       // wait for a new heartbeat.
       connection.leaseConfirmedAt = Number.NEGATIVE_INFINITY;

@@ -119,6 +119,37 @@ describe("a session lasts for its timeout after the last response", () => {
       expectExpiryAfter(ensemble, 25_900);
     });
 
+  it("if a write waits for admission for half of the timeout, and reports are delayed", () => {
+    const longTimeoutMs = 30_000;
+    const ensemble = new ScriptedEnsemble(3);
+    const [, follower] = ensemble.members;
+    const client = ensemble.connect(follower, undefined, longTimeoutMs);
+    const heavyClient = ensemble.connect(follower, undefined, 40_000);
+    ensemble.runUntil(1_000);
+    const { sessionId } = client.session();
+    follower.isHolding = true;
+    heavyClient.create("/large", "x".repeat(300_000));
+    client.create("/small");
+    ensemble.runUntil(1_010);
+    const [largeWrite] = follower.held.splice(0);
+    follower.isHolding = false;
+    ensemble.runUntil(15_000);
+    follower.isHolding = true;
+    ensemble.runUntil(16_600);
+    const reports = follower.held.splice(0);
+    follower.isHolding = false;
+    ensemble.runUntil(26_600);
+    ensemble.commit(largeWrite);
+    ensemble.runUntil(26_700);
+    expect(client.reply().err).to.equal(0);
+    for (const report of reports) ensemble.commit(report);
+    ensemble.cutOff(follower);
+    ensemble.runUntil(38_000);
+    ping(client);
+    ensemble.runUntil(38_000 + longTimeoutMs);
+    expect(ensemble.committed.sessions.has(sessionId)).to.equal(true);
+  });
+
   for (const elects of [false, true])
     it(`if an abandoned resume asks for a shorter timeout${elects ? ", across an election" : ""}`, () => {
       const ensemble = new ScriptedEnsemble(3);
@@ -151,6 +182,19 @@ describe("a session lasts for its timeout after the last response", () => {
           [
             { kind: "cut off", target: 1, pauseMs: 0 },
             { kind: "resume", target: 0, pauseMs: 0 },
+          ],
+        ],
+        // A new leader holds responses for a session that its predecessor has expired.
+        [
+          0,
+          [
+            { kind: "resume", target: 1, pauseMs: 0 },
+            { kind: "ping", target: 0, pauseMs: 1_500 },
+            { kind: "cut off", target: 1, pauseMs: 0 },
+            { kind: "ping", target: 0, pauseMs: 5_200 },
+            { kind: "release", target: 1, pauseMs: 1_500 },
+            ...Array(3).fill({ kind: "ping", target: 0, pauseMs: 5_200 }),
+            { kind: "elect", target: 1, pauseMs: 0 },
           ],
         ],
       ],
