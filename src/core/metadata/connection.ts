@@ -67,8 +67,6 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   leaseConfirmedAt: Micros = 0;
   /** When this server reported to the leader that the client is silent, or decided not to. */
   silenceReportedAt: Micros = 0;
-  /** The entries of this connection that have a number, but still wait for admission to the log. */
-  queuedEntries = 0;
   /** When the connection took over its session from another one; 0 if it created the session. */
   resumedAt: Micros = 0;
   /** Set once, when the connect entry is applied. No request is handled before that. */

@@ -138,6 +138,7 @@ export class MetadataServer implements StateListener {
       ...options,
       connections: this.attached,
       tag: () => this.tag(),
+      hasQueuedEntries: (connection) => this.admission.waitingBytes(connection) > 0,
       append: (entry, applied) =>
         this.append(entry.number, encodeEntry(entry), { applied, lost: () => undefined }),
     });
@@ -382,13 +383,11 @@ export class MetadataServer implements StateListener {
   ): void {
     const { admission } = this;
     const body = encodeEntry(entry);
-    connection.queuedEntries += 1;
     admission.submit(connection, {
       bytes: body.length + requestOverheadBytes,
       timeout: Number.POSITIVE_INFINITY,
       refuse: () => connection.end(),
       start: (ticket) => {
-        connection.queuedEntries -= 1;
         // The leader takes a write as a heartbeat.
         if (entry.kind === "request") connection.leaseRequestedAt = ticket.sentAt;
         this.append(entry.number, body, {

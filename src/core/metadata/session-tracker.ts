@@ -21,6 +21,8 @@ export interface SessionTrackerOptions {
   readonly connections: ReadonlyMap<bigint, ZooKeeperConnection>;
   readonly events?: Events;
   tag(): Tag;
+  /** Whether the connection has entries that are numbered, but still wait for admission to the log. */
+  hasQueuedEntries(connection: ZooKeeperConnection): boolean;
   /** @param applied is called once the entry is applied; never if it is lost. */
   append(entry: AliveEntry, applied: () => void): void;
 }
@@ -295,7 +297,7 @@ export class SessionTracker {
       if (silent.length >= entryItemsMax) break;
       connection.silenceReportedAt = this.now;
       // A queued write will renew the lease. It has a lower number than a report, so it would not cancel a late one.
-      if (connection.queuedEntries > 0) continue;
+      if (this.options.hasQueuedEntries(connection)) continue;
       // The leader will now drop the extra delay, so revoke the lease. If the client resumes, its responses
       // wait for a new heartbeat.
       connection.leaseConfirmedAt = Number.NEGATIVE_INFINITY;
