@@ -199,7 +199,7 @@ export const topicCommands: AdminCommands = {
         "+name=value,-name",
         "attributes to set or remove, such as +message.type=FIFO",
       ),
-      option("f", "force", "true|false", "change the queues even if that strands or reorders messages"),
+      option("f", "force", "true|false", "change the queues even if that reorders messages"),
       option("o", "order", "true|false", "marks the topic as ordered"),
       option("r", "readQueueNums", "number", "the number of read queues; 8 by default"),
       option("w", "writeQueueNums", "number", "the number of write queues; 8 by default"),

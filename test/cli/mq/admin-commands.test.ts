@@ -81,12 +81,14 @@ describe("the commands of mqadmin", () => {
     );
   });
 
-  it("remove a queue with unread messages only by force", async () => {
+  it("force a change of the write queues, but not the removal of a queue with messages", async () => {
     await run("updateTopic -c c -t v -r 2 -w 2");
-    cluster.broker.send("v", "unread", {}, { e: "1" });
-    expect(await run("updateTopic -c c -t v -r 1 -w 1").catch(String)).to.include("cannot remove queue 1");
-    await run("updateTopic -c c -t v -r 1 -w 1 -f true");
-    expect(cluster.broker.state.topics.get("v")?.readQueues).to.equal(1);
+    cluster.broker.send("v", "unread", { __SHARDINGKEY: "k" }, { e: "1" });
+    const failureOf = (options: string) => run(`updateTopic -c c -t v ${options}`).catch(String);
+    expect(await failureOf("-r 1 -w 1 -f true")).to.include("cannot remove queue 1");
+    expect(await failureOf("-r 2 -w 1")).to.include("could overtake");
+    await run("updateTopic -c c -t v -r 2 -w 1 -f true");
+    expect(cluster.broker.state.topics.get("v")).to.include({ readQueues: 2, writeQueues: 1 });
   });
 
   it("change permissions and nothing else", async () => {

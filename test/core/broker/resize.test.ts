@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
-import { toJson } from "#core/broker/state/entries";
+import { toJson, topicEntry } from "#core/broker/state/entries";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { bodiesIn, commit, half, idIn } from "./support/shorthands.ts";
 
@@ -33,6 +33,17 @@ describe("a change of a topic's queues", () => {
     settle(popped, group);
     return popped.code === 0 ? [...bodiesIn(popped), ...drain(group)] : [];
   };
+  /** Appends the entry with which a leader of 0.5 removed queues by force. */
+  const removeAsEarlierRelease = (queues: number): void => {
+    const topic = {
+      name: "t",
+      readQueues: queues,
+      writeQueues: queues,
+      permission: 6,
+      isForced: true,
+    } as const;
+    broker.store(topicEntry(topic));
+  };
   beforeEach(() => {
     broker = new InProcessBroker();
     resize(4);
@@ -55,19 +66,52 @@ describe("a change of a topic's queues", () => {
     expect(resize(2).code).to.equal(0);
   });
 
-  it("keeps the messages of queues that were removed by force, and does not store the option", () => {
-    broker.send("t", "kept", {}, { e: "3" });
-    expect(resize(2, 2, force).code).to.equal(0);
+  it("can be forced to reorder messages, but not to remove a queue that has any", () => {
+    broker.send("t", "ordered", { __SHARDINGKEY: "k" }, { e: "3" });
+    expect(resize(2, 2, force)).to.include({ code: refused });
+    expect(resize(2, 2, force).remark).to.include("cannot be forced");
+    expect(resize(4, 2).code).to.equal(refused);
+    expect(resize(4, 2, force).code).to.equal(0);
     expect(broker.state.topics.get("t")).to.have.keys("name", "readQueues", "writeQueues", "permission");
+    expect(drain()).to.deep.equal(["ordered"]);
+    expect(resize(2, 2, force).code).to.equal(refused);
+    broker.expireAll();
+    expect(resize(2, 2, force).code).to.equal(0);
+  });
+
+  it("does not remove a queue by force while a message is on its way to it", () => {
+    const ids = [
+      broker.peer.post(requests.sendMessageV2, { b: "t", e: "3" }),
+      broker.peer.post(requests.createTopic, { ...counts(2, 2), ...force }),
+    ];
+    broker.clock.settle();
+    expect(ids.map((id) => broker.peer.answers.get(id).code)).to.deep.equal([0, refused]);
+    expect(drain()).to.have.length(1);
+  });
+
+  it("does not remove a queue by force from a topic that a send is creating", () => {
+    const ids = [
+      broker.peer.post(requests.sendMessageV2, { b: "new", c: "TBW102", d: "4", e: "3" }),
+      broker.peer.post(requests.createTopic, { ...counts(2, 2), topic: "new", ...force }),
+    ];
+    broker.clock.settle();
+    expect(ids.map((id) => broker.peer.answers.get(id).code)).to.deep.equal([0, refused]);
+    expect(broker.pull("new", 0, { queueId: "3" })).to.have.length(1);
+  });
+
+  it("keeps the messages of queues that 0.5 removed by force", () => {
+    broker.send("t", "kept", {}, { e: "3" });
+    removeAsEarlierRelease(2);
     expect(drain()).to.deep.equal([]);
     resize(4);
     expect(drain()).to.deep.equal(["kept"]);
   });
 
-  it("still redelivers the messages that were in flight in a queue that was removed by force", () => {
+  it("still redelivers the messages that were in flight in a queue that 0.5 removed by force", () => {
     broker.send("t", "in flight", {}, { e: "3" });
     pop();
-    resize(2, 2, force);
+    removeAsEarlierRelease(2);
+    expect(broker.state.topics.get("t")?.readQueues).to.equal(2);
     broker.clock.pass(61 * second);
     expect(drain()).to.deep.equal(["in flight"]);
   });
@@ -155,6 +199,7 @@ describe("a change of a topic's queues", () => {
     resize(4);
     broker.send("t", "may be ordered");
     expect(resize(8).code).to.equal(notServing);
+    expect(resize(2, 2, force).code).to.equal(notServing);
     expect(resize(8, 8, force).code).to.equal(0);
     broker.mayUpgrade = true;
     broker.clock.pass(second);

@@ -16,7 +16,7 @@ import {
 } from "../protocol/shapes.ts";
 import type { BrokerState } from "../state/broker-state.ts";
 import { isRefusal, refusals, type Topic, topicEntry } from "../state/entries.ts";
-import { isResize, type ResizeHazard, resizeHazardOf } from "../state/resize-hazards.ts";
+import { isResize, type ResizeHazard, removesQueues, resizeHazardOf } from "../state/resize-hazards.ts";
 
 /** RocketMQ's topic attributes, without the values that ask for behaviour that we do not have. */
 const allowed: ReadonlyMap<string, readonly string[]> = new Map([
@@ -61,7 +61,13 @@ function updatedTopic(current: Topic | undefined, fields: Fields): Topic {
 }
 
 const existed: RemotingResponse = { fields: { existed: "true" } };
-const howToForce = `To change it anyway, add the attribute ${forceAttribute} (mqadmin updateTopic -a ${forceAttribute})`;
+
+function howToForce(state: BrokerState, topic: Topic): string {
+  const remedy = mayForce(state, topic)
+    ? "To change it anyway"
+    : "Removing read queues cannot be forced. To change only the write queues anyway";
+  return `${remedy}, add the attribute ${forceAttribute} (mqadmin updateTopic -a ${forceAttribute})`;
+}
 
 function describeHazard({ name, readQueues }: Topic, { kind, queue, group }: ResizeHazard): string {
   const unsettled =
@@ -81,6 +87,15 @@ function describeHazard({ name, readQueues }: Topic, { kind, queue, group }: Res
   );
 }
 
+/**
+ * A forced entry is applied unchecked, so it must not remove a queue. Entries that are not applied yet may add a
+ * message to any queue of the topic, or create the topic with more queues.
+ */
+function mayForce(state: BrokerState, topic: Topic): boolean {
+  const current = state.topics.get(topic.name);
+  return current !== undefined && !removesQueues(current, topic);
+}
+
 /** @returns why a change that is not forced is unsafe now. */
 function refusalOf(state: BrokerState, topic: Topic): RemotingResponse | undefined {
   const current = state.topics.get(topic.name);
@@ -88,16 +103,21 @@ function refusalOf(state: BrokerState, topic: Topic): RemotingResponse | undefin
   if (state.format < 4 && current !== undefined && isResize(current, topic))
     return refuse(
       responseCodes.notServing,
-      `the queues of topic ${topic.name} can be changed safely once every broker of the group runs this version. ${howToForce}`,
+      `the queues of topic ${topic.name} can be changed safely once every broker of the group runs this version. ${howToForce(state, topic)}`,
     );
   const hazard = resizeHazardOf(state, topic);
-  return hazard && refuse(responseCodes.illegalOperation, `${describeHazard(topic, hazard)}. ${howToForce}`);
+  return (
+    hazard &&
+    refuse(responseCodes.illegalOperation, `${describeHazard(topic, hazard)}. ${howToForce(state, topic)}`)
+  );
 }
 
 /** Creates or changes topics. @param updates the fields of one `updateTopic` request each. @throws InvalidRequest */
 export function updateTopics({ state, log }: BrokerContext, updates: readonly Fields[], reply: Reply): void {
   const topics = updates.map((fields) => updatedTopic(state.topics.get(fields["topic"] ?? ""), fields));
-  const isForced = updates.map((fields) => changesIn(fields).includes(forceAttribute));
+  const isForced = topics.map(
+    (topic, at) => changesIn(updates[at] ?? {}).includes(forceAttribute) && mayForce(state, topic),
+  );
   // Our queue client creates one topic at a time, and must not change one that another client has just created.
   const ifAbsent = updates[0]?.["ifAbsent"] === "true";
   if (ifAbsent && topics.some(({ name }) => state.topics.has(name))) return reply(existed);

@@ -132,7 +132,7 @@ export const proxyProducerGroups = { current: "grpc-proxy", former: "grpc" } as 
 export const defaultTopic = "TBW102";
 /** Apache's brokers refuse a `createTopic` request without these fields. */
 export const fixedTopicFields = { defaultTopic: "TBW102", topicFilterType: "SINGLE_TAG" } as const;
-/** Among the attributes of a `createTopic` request: change the queues even if that strands or reorders messages. */
+/** Among the attributes of a `createTopic` request: change the queues even if that reorders messages. */
 export const forceAttribute = "+force=true";
 export const defaultTraceTopic = "RMQ_SYS_TRACE_TOPIC";
 export const retryTopicOf = (group: string): string => `%RETRY%${group}`;

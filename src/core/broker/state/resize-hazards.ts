@@ -18,9 +18,10 @@ export interface ResizeHazard {
 const isMarkedOrdered = ({ order, attributes }: Topic): boolean =>
   order === true || attributes?.["message.type"] === "FIFO";
 
+export const removesQueues = (from: Topic, to: Topic): boolean => to.readQueues < from.readQueues;
+
 /** Whether a change can have a hazard at all. */
-export const isResize = (from: Topic, to: Topic): boolean =>
-  to.readQueues < from.readQueues || movesGroups(from, to);
+export const isResize = (from: Topic, to: Topic): boolean => removesQueues(from, to) || movesGroups(from, to);
 
 /** Brokers may find different hazards in the same state, but all or none find one. */
 export function resizeHazardOf(state: BrokerState, to: Topic): ResizeHazard | undefined {

@@ -462,15 +462,19 @@ export class BrokerMonitor implements ServerModel {
 
   private expectTopics(updates: readonly Fields[]): Expectation {
     const state = this.context.state();
-    const isForced = updates.map(({ attributes }) => attributes === "+force=true");
+    const asksForce = updates.map(({ attributes }) => attributes === "+force=true");
     const topics = updates.map(
       ({ topic = "", readQueueNums = "8", writeQueueNums = "8", perm = "6", ...rest }, at) => ({
         name: topic,
         readQueues: Number(readQueueNums),
         writeQueues: Number(writeQueueNums),
         permission: Number(perm),
-        ...topicExtras(state.topics.get(topic), isForced[at] ? { ...rest, attributes: "" } : rest),
+        ...topicExtras(state.topics.get(topic), asksForce[at] ? { ...rest, attributes: "" } : rest),
       }),
+    );
+    const isForced = topics.map(
+      ({ name, readQueues }, at) =>
+        asksForce[at] && readQueues >= (state.topics.get(name)?.readQueues ?? Infinity),
     );
     const ifAbsent = updates[0]?.["ifAbsent"] === "true";
     const existed = { code: codes.success, fields: { existed: "true" } };
