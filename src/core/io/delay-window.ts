@@ -80,8 +80,7 @@ export class DelayWindow {
   }
 
   get windowBytes(): number {
-    const isNear = !this.hasSlowBase || this.completedAt - this.shortBaseAt < shortBaseMemory;
-    const unprovenBytes = isNear ? quickInitialBytes : initialBytes;
+    const unprovenBytes = this.isNear ? quickInitialBytes : initialBytes;
     return Math.max(this.hasQueued ? bytesMin : unprovenBytes, this.rate * this.targetLatency);
   }
 
@@ -202,10 +201,17 @@ export class DelayWindow {
     return 1.5 * this.baseLatency > queueingDelay;
   }
 
-  /** A pipelined request may wait for the sync before its own, so a slow path needs more than twice its base latency. */
+  private get isNear(): boolean {
+    return !this.hasSlowBase || this.completedAt - this.shortBaseAt < shortBaseMemory;
+  }
+
+  /**
+   * A pipelined request may wait for the sync before its own, so a slow path needs twice its base latency, and a margin
+   * to grow quickly. A near path gets no margin, which would multiply the backlog of other senders.
+   */
   private get targetLatency(): Micros {
     const base = Number.isFinite(this.baseLatency) ? this.baseLatency : 0;
-    return base + Math.max(queueingDelay, 1.5 * base);
+    return base + Math.max(queueingDelay, (this.isNear ? 1 : 1.5) * base);
   }
 
   /**

@@ -75,6 +75,14 @@ describe("a delay window", () => {
     expect(windowAfter(60, ...Array(70).fill(170)), "the peer has moved").to.equal(256 * kibibyte);
   });
 
+  it("adds a shorter queue of its own to a near path that other senders have slowed down", () => {
+    const backlog = 700 * millisecond;
+    const pathAt = (now) => ({ rate: 200_000, roundTrip: now < second ? 10 * millisecond : backlog });
+    const { share, latencyMax } = saturate(pathAt, { from: 20 * second, to: 50 * second });
+    expect(share).to.be.above(0.85);
+    expect(latencyMax).to.be.below(3 * backlog);
+  });
+
   it("judges a delayed request by the longest recent latency", () => {
     const window = new DelayWindow();
     const [fast, slow] = [window.sent(kibibyte, 0), window.sent(kibibyte, 0)];
