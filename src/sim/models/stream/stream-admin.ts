@@ -61,6 +61,8 @@ export class StreamAdmin {
 
   *operate(): Task<void> {
     const { process } = this;
+    // The final checks must also wait for the steps that precede a deletion.
+    this.activity = "the administrator begins an operation";
     const { name } = process.pick(plans.filter(({ isTransient }) => isTransient));
     const toggle = (): Task<void> => (this.exists(name) ? this.delete(name) : this.create(name));
     const refusals = (): Task<void> => this.checkRefusals();
