@@ -87,7 +87,9 @@ export class AddressBook {
     clock.soon(update);
   }
 
+  /** Links follow the peers, and clients the members. A node can be a peer before it is added and after its removal. */
   private fingerprint(): string {
-    return [this.self, ...this.others].map((node) => `${node} ${this.addressOf(node)}`).join();
+    const peers = [this.self, ...this.others].map((node) => `${node} ${this.addressOf(node)}`);
+    return JSON.stringify([peers, this.nodes.map(({ node }) => node)]);
   }
 }
