@@ -1,11 +1,12 @@
 import type { NodeId } from "../base/brand.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
+import { type Micros, millisecond } from "../base/units.ts";
 import { Client, type ClientPorts } from "../client/client.ts";
 import type { ClientConfig } from "../client/client-config.ts";
 import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
 import type { Roster } from "../commitlog/roster.ts";
+import type { Clock, Timer } from "../io/clock.ts";
 import type { Standing } from "../io/trace.ts";
 import { isMetadataEntry } from "./log-entry.ts";
 import type { MetadataLog } from "./server.ts";
@@ -34,6 +35,9 @@ export const serverWritesOnly: {
   isForwardedEntry: isMetadataEntry,
 };
 
+/** How often a log client with pending entries is directed to the leader that its node follows. */
+const leaderCheckInterval: Micros = 100 * millisecond;
+
 interface QueuedEntry {
   readonly body: Uint8Array;
   readonly failed: () => void;
@@ -48,11 +52,13 @@ export class EnsembleLog implements MetadataLog {
   private readonly self: NodeId;
   private readonly group: () => LocalGroup | undefined;
   private readonly client: Client;
+  private readonly clock: Clock;
   private readonly timeout: Micros;
   /** Entries that the client cannot accept yet. The server's admission bounds this queue. */
   private waiting: QueuedEntry[] = [];
   /** Entries that the client has accepted and not completed. */
   private inClient = 0;
+  private leaderCheck: Timer | undefined;
 
   /** @param timeout how long the log client may take for an entry before it fails. */
   constructor(options: {
@@ -64,6 +70,7 @@ export class EnsembleLog implements MetadataLog {
   }) {
     this.self = options.self;
     this.group = options.group;
+    this.clock = options.ports.clock;
     this.timeout = options.timeout;
     this.client = new Client(options.client, options.ports, { drained: () => this.drained() });
   }
@@ -91,9 +98,8 @@ export class EnsembleLog implements MetadataLog {
   append(body: Uint8Array, failed: () => void): void {
     const isClientIdle = this.inClient === 0 && this.waiting.length === 0;
     if (isClientIdle && this.appendDirectly(body, failed)) return;
-    const leader = this.group()?.leader ?? "";
     // An idle client misses elections, and would first wait for a member that may hang.
-    if (isClientIdle && leader !== "") this.client.presumeLeader(leader);
+    if (isClientIdle) this.presumeLeader();
     const entry = { body, failed };
     if (this.waiting.length > 0 || !this.send(entry)) this.waiting.push(entry);
   }
@@ -146,12 +152,31 @@ export class EnsembleLog implements MetadataLog {
         if (error !== undefined) failed();
       });
       this.inClient += 1;
+      this.scheduleLeaderCheck();
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
       if (error.code === "pending-full") return false;
       failed();
     }
     return true;
+  }
+
+  private presumeLeader(): void {
+    const leader = this.group()?.leader ?? "";
+    if (leader !== "") this.client.presumeLeader(leader);
+  }
+
+  /**
+   * A client that is connecting to a dead leader would miss the election until the attempt times out. This node's
+   * view may be outdated too, but then it cannot apply the entries either, so they lose nothing by waiting.
+   */
+  private scheduleLeaderCheck(): void {
+    this.leaderCheck ??= this.clock.at(this.clock.monotonic() + leaderCheckInterval, () => {
+      this.leaderCheck = undefined;
+      if (this.inClient === 0) return;
+      this.presumeLeader();
+      this.scheduleLeaderCheck();
+    });
   }
 
   private drained(): void {
@@ -162,6 +187,7 @@ export class EnsembleLog implements MetadataLog {
   }
 
   close(done: () => void): void {
+    this.leaderCheck?.cancel();
     for (const { failed } of this.waiting.splice(0)) failed();
     this.client.close(done);
   }

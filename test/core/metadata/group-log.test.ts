@@ -1,13 +1,13 @@
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
-import { second } from "#core/base/units";
+import { millisecond, second } from "#core/base/units";
 import { clientConfig } from "#core/client/client-config";
 import { EnsembleLog } from "#core/metadata/group-log";
 import { calmSettings } from "#sim/faults/settings";
 import { World } from "#sim/world/world";
 import { FakeClock, FakeNetwork, fakeRandom } from "../client/fake-world.ts";
-import { addressOf, ScriptedNode, soleLeader } from "../client/scripted-node.ts";
+import { addressOf, hintTo, refuse, ScriptedNode, soleLeader } from "../client/scripted-node.ts";
 
 describe("the log of a metadata server", () => {
   const self = nodeId("n0");
@@ -111,5 +111,52 @@ describe("the log of a metadata server", () => {
     expect(leader.appends[0].bodies, "the client's limit was reached").to.have.length(4);
     expect(leader.appends.flatMap(({ bodies }) => bodies.map(([id]) => id))).to.deep.equal(ids);
     expect(failed).to.deep.equal([]);
+  });
+
+  describe("when its log client is connecting to a leader that has lost power", () => {
+    function setUpStalled() {
+      const clock = new FakeClock();
+      const network = new FakeNetwork(clock);
+      const nodes = ["n0", "n1", "n2"].map((id) => new ScriptedNode(network, id, soleLeader()));
+      network.silent.add(addressOf("n1"));
+      const group = { leader: nodeId("n1") };
+      const log = new EnsembleLog({
+        self,
+        group: () => group,
+        client: clientConfig({
+          group: groupId("g0"),
+          peers: nodes.map(({ id }) => ({ node: id, address: addressOf(id) })),
+        }),
+        ports: { clock, network, random: fakeRandom(1) },
+        timeout: 4 * second,
+      });
+      for (const id of [1, 2]) log.append(Uint8Array.of(id), () => expect.fail(`entry ${id} failed`));
+      clock.run(250 * millisecond);
+      expect(network.dialled).to.deep.equal([addressOf("n1")]);
+      const received = (n: number) => nodes[n].appends.flatMap(({ bodies }) => bodies.map(([id]) => id));
+      return { clock, nodes, group, log, received };
+    }
+
+    for (const [successor, who] of [
+      [0, "its own node"],
+      [2, "another node"],
+    ] as const)
+      it(`does not wait for the connection to time out once ${who} leads`, () => {
+        const { clock, nodes, group, received } = setUpStalled();
+        group.leader = nodes[successor].id;
+        clock.run(200 * millisecond);
+        expect(received(successor)).to.deep.equal([1, 2]);
+      });
+
+    it("returns to the new leader after an outdated redirect", () => {
+      const { clock, nodes, group, received } = setUpStalled();
+      nodes[2].script = (...request) => {
+        nodes[2].script = soleLeader();
+        return refuse("not-leader", hintTo("n1"))(...request);
+      };
+      group.leader = nodes[2].id;
+      clock.run(300 * millisecond);
+      expect(received(2)).to.deep.equal([1, 2]);
+    });
   });
 });
