@@ -74,6 +74,21 @@ describe("retention", () => {
     );
   });
 
+  it("makes the first copy of a message at once, however little the log has grown since other copies", () => {
+    const mayDeleteBefore = (start: number): boolean => {
+      broker.state.neededFrom([start]);
+      broker.clock.pass(2 * second);
+      return broker.state.neededFrom([start]) === start;
+    };
+    const large = Number(idIn(broker.send("t", "x".repeat(100_000), { TIMER_DELAY_SEC: "60" })));
+    broker.faults.push("pending-full", "pending-full");
+    expect(mayDeleteBefore(large + 1), "its copy is refused").to.equal(false);
+    const small = Number(idIn(broker.send("t", "small", { TIMER_DELAY_SEC: "60" })));
+    expect([mayDeleteBefore(large + 1), broker.state.schedule.lastCopy]).to.deep.equal([true, small + 1]);
+    expect(mayDeleteBefore(small + 1)).to.equal(true);
+    expect(broker.expireAll(), "the copies are not copied again").to.equal(false);
+  });
+
   it("keeps a popped message for its retry, and for one more period once it is visible again", () => {
     broker.send("t", "failed");
     pop(broker);

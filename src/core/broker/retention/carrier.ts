@@ -85,13 +85,15 @@ export class Carrier {
 
   /**
    * If the waiting messages alone exceed a size limit, their copies expire at once. So copies are copied again
-   * only when the log has grown by as much in other entries.
+   * only when the log has grown by as much in other entries. The first copy of a message never waits.
    */
   private isPremature(page: readonly Owed[]): boolean {
     const { state, clock } = this.context;
     const { from, appliedBytes, at, bytes } = this.copies;
-    if (page.every(({ location }) => location <= from)) return false;
-    if (state.appliedBytes - appliedBytes < 2 * bytes && clock.monotonic() < at + recopyInterval) return true;
+    const recent = page.filter(({ location }) => location > from);
+    if (recent.length === 0) return false;
+    if (state.appliedBytes - appliedBytes < 2 * bytes && clock.monotonic() < at + recopyInterval)
+      return recent.some(({ carried, location }) => location !== carried.id);
     this.copies = { from: state.position, appliedBytes: state.appliedBytes, at: clock.monotonic(), bytes: 0 };
     return false;
   }
