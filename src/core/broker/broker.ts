@@ -28,7 +28,6 @@ import { Pops } from "./consume/pops.ts";
 import { PullRedirects } from "./consume/pull-redirects.ts";
 import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
-import { receiptOf } from "./consume/receipts.ts";
 import { RetryExchange } from "./consume/retry-exchange.ts";
 import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
@@ -55,7 +54,7 @@ import { RemotingConnection, type Reply, refuse } from "./protocol/remoting-serv
 import { brokerRules, receiptFields } from "./protocol/request-rules.ts";
 import { type BrokerGroup, BrokerLog, type LegacyLog } from "./raft-log.ts";
 import type { BrokerState } from "./state/broker-state.ts";
-import { deleteTopicEntry, receiptEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
+import { deleteTopicEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
 import { TransactionChecks } from "./transactions/transaction-checks.ts";
 import { Transactions } from "./transactions/transactions.ts";
 
@@ -184,12 +183,7 @@ export class Broker {
     this.pulls = new Pulls(this.context, retries, this.redirects);
     this.pops = new Pops(this.context, this.sends, retries);
     this.deadLetters = new DeadLetters(this.context, this.sends);
-    this.parked = new ParkedLeases(clock, (fields) =>
-      log.append(
-        [receiptEntry({ ...receiptOf(fields, state), until: Math.floor(clock.wall() / millisecond) })],
-        () => undefined,
-      ),
-    );
+    this.parked = new ParkedLeases(this.context);
     this.locks = new QueueLocks(this.context);
     this.rebuilder = new IndexRebuilder(this.context);
     this.leaderWork = new LeaderWork(this.context, this.rebuilder);
@@ -336,7 +330,7 @@ export class Broker {
     this.transactionChecks.stop();
     this.pulls.close();
     this.pops.close();
-    this.parked.clear();
+    this.parked.close();
   }
 
   private checkRole(): void {
@@ -357,6 +351,7 @@ export class Broker {
       this.term = term;
       this.isServing = true;
       this.pops.open();
+      this.parked.open();
       this.locks.open();
       this.redirects.open();
       this.leaderWork.start();
@@ -477,13 +472,13 @@ export class Broker {
         return this.pulls.pull(connection, fields, reply);
       case requests.popMessage:
       case requests.withdrawPop:
-        return this.pops.handle(connection, request, reply);
       case requests.ackMessage:
+        return this.pops.handle(connection, request, reply);
       case requests.changeInvisibleTime:
         this.parked.used(fields);
         return this.pops.handle(connection, request, reply);
       case requests.listParkedLeases:
-        return reply({ body: toJson(this.parked.list(fields)) });
+        return this.parked.list(fields, reply);
       case requests.lockQueues:
       case requests.unlockQueues:
         return this.locks.handle(request, reply);

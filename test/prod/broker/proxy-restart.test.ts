@@ -23,6 +23,12 @@ describe("a message that a push consumer processes while its proxy restarts", fu
     call.on("error", () => undefined).write({ settings: { clientType: 1, publishing: { topics: [] } } });
     await new Promise((resolve) => call.once("data", resolve));
   }
+  async function repeatCall(): Promise<void> {
+    const request = { ...receiveOf("t"), autoRenew: true, attemptId: "call" };
+    const response = cluster.call("ReceiveMessage", request, headers);
+    // A pop that finds nothing ends at the broker's next poll.
+    while ((await Promise.race([response, sleep(20)])) === undefined) cluster.broker.clock.pass(second / 10);
+  }
   const visibleAfter = (seconds: number): string[] => {
     cluster.broker.clock.pass(seconds * second);
     return bodiesIn(pop(cluster.broker));
@@ -37,7 +43,7 @@ describe("a message that a push consumer processes while its proxy restarts", fu
     cluster = await new InProcessCluster(undefined, {}, 100).start();
     await connect();
     await cluster.call("SendMessage", { messages: [messageOf("slow")] });
-    await cluster.call("ReceiveMessage", { ...receiveOf("t"), autoRenew: true }, headers);
+    await cluster.call("ReceiveMessage", { ...receiveOf("t"), autoRenew: true, attemptId: "call" }, headers);
     await cluster.proxy.handOver();
     await cluster.proxy.stop();
     successor = new GrpcProxy([cluster.addresses.names]);
@@ -64,9 +70,19 @@ describe("a message that a push consumer processes while its proxy restarts", fu
     expect([visibleAfter(110), visibleAfter(11)]).to.deep.equal([[], ["slow"]]);
   });
 
-  it("stays invisible if the leader changes before the consumer returns", async () => {
+  it("is redelivered when the consumer repeats a call whose response it lost, also under a new leader", async () => {
     cluster.broker.restart();
-    expect(visibleAfter(600)).to.deep.equal([]);
+    await connect();
+    await repeatCall();
+    await cluster.call("QueryAssignment", resources, headers);
+    while (parked().length > 0) await sleep(5);
+    expect(visibleAfter(2)).to.deep.equal(["slow"]);
+  });
+
+  it("stays invisible for two minutes after a change of leader, and can be acknowledged", async () => {
+    cluster.broker.clock.pass(100 * second);
+    cluster.broker.restart();
+    expect(visibleAfter(100)).to.deep.equal([]);
     cluster.connect();
     const entries = [{ messageId: "id", receiptHandle: "g 0:0:1" }];
     cluster.broker.clock.pass(second);

@@ -1,6 +1,11 @@
 import { type Micros, millisecond, second } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { Timer } from "../../io/clock.ts";
+import type { BrokerContext } from "../context.ts";
 import type { Fields } from "../protocol/remoting.ts";
+import type { Reply } from "../protocol/remoting-server.ts";
+import type { Receipt } from "../state/deliveries.ts";
+import { receiptEntry, toJson } from "../state/entries.ts";
+import { receiptFor, receiptOf, receiptText } from "./receipts.ts";
 
 /** An element of the response to `listParkedLeases`. */
 export interface ParkedLease {
@@ -11,93 +16,109 @@ export interface ParkedLease {
   readonly remainingMs: number;
 }
 
-interface Parked {
-  /** Of the request that parked it. */
-  readonly fields: Fields;
-  readonly holder: string;
-  readonly at: Micros;
-}
-
 /** For a consumer to reach another proxy, or the same one after its restart. */
 const adoptionTime: Micros = 120 * second;
-const leasesMax = 200_000;
-const turnReleasesMax = 256;
-const keptFields = ["consumerGroup", "topic", "extraInfo", "attemptId", "invisibleTime"];
+/** Between two batches of releases. */
+const releaseInterval: Micros = 100 * millisecond;
+const batchReleasesMax = 256;
+/** The leases that are looked at in one turn. Most of them have been adopted. */
+const turnLeasesMax = 16_384;
 
-const keyOf = ({ consumerGroup, topic, extraInfo }: Fields): string =>
-  `${consumerGroup}@${topic}@${extraInfo}`;
-const holderOf = ({ consumerGroup, topic, parkedFor }: Fields): string =>
-  `${consumerGroup}@${topic}@${parkedFor}`;
+const keyOf = ({ group, topic, queue, offset, attempt }: Receipt): string =>
+  `${group}@${topic}@${queue}:${offset}:${attempt}`;
 
 /**
  * Passes the messages that push consumers are processing from a stopping proxy to its successor. The proxy extends each
- * lease to the end of the longest processing time, and names the consumer in `parkedFor`. The lease is therefore safe
- * without this list, which is not replicated, and only lets it end early if the consumer does not return.
+ * lease to the end of the longest processing time, and names the consumer in `parkedFor`. The open delivery records
+ * that, so any later leader can list the lease, and end it early if the consumer does not return.
  */
 export class ParkedLeases {
-  private readonly clock: Clock;
-  private readonly release: (fields: Fields) => void;
-  /** The leases that no request has used since they were parked, oldest first. `byHolder` has the same ones. */
-  private readonly leases = new Map<string, Parked>();
-  private readonly byHolder = new Map<string, Set<Parked>>();
+  private readonly context: BrokerContext;
+  /** When this leader releases each lease if it is still parked, earliest first. */
+  private readonly deadlines = new Map<string, { readonly receipt: Receipt; readonly at: Micros }>();
   private timer: Timer | undefined;
+  private isReleasing = false;
+  private isOpen = false;
 
-  /** @param release makes the message with the receipt in these fields visible. */
-  constructor(clock: Clock, release: (fields: Fields) => void) {
-    this.clock = clock;
-    this.release = release;
+  constructor(context: BrokerContext) {
+    this.context = context;
+    context.state.parked = (receipt) => this.awaitAdoption(receipt);
   }
 
-  /** Call for each request that settles a message or changes its invisible time. */
-  used(fields: Fields): void {
-    if (this.leases.size > 0) this.forget(keyOf(fields));
-    if (fields["parkedFor"] === undefined || this.leases.size >= leasesMax) return;
-    // The header may have any number of other fields.
-    const kept = Object.fromEntries(keptFields.map((name) => [name, fields[name] ?? ""]));
-    const parked = { fields: kept, holder: holderOf(fields), at: this.clock.monotonic() };
-    this.leases.set(keyOf(fields), parked);
-    this.byHolder.set(parked.holder, (this.byHolder.get(parked.holder) ?? new Set<Parked>()).add(parked));
-    this.timer ??= this.clock.at(parked.at + adoptionTime, () => this.releaseAbandoned());
+  private get nowMs(): number {
+    return Math.floor(this.context.clock.wall() / millisecond);
   }
 
-  /** A proxy adopts a lease by renewing it. */
-  list(request: Fields): readonly ParkedLease[] {
-    const now = this.clock.monotonic();
-    return Array.from(this.byHolder.get(holderOf(request)) ?? [], ({ fields, at }) => ({
-      receipt: fields["extraInfo"] ?? "",
-      attemptId: fields["attemptId"] ?? "",
-      remainingMs: Number(fields["invisibleTime"]) - Math.floor((now - at) / millisecond),
-    }));
+  /** No proxy could adopt a lease while the group had no leader, so each leader waits for the whole time. */
+  open(): void {
+    this.isOpen = true;
+    for (const receipt of this.context.state.deliveries.parked()) this.awaitAdoption(receipt);
   }
 
-  private forget(key: string): void {
-    const parked = this.leases.get(key);
-    if (parked === undefined) return;
-    this.leases.delete(key);
-    const siblings = this.byHolder.get(parked.holder);
-    siblings?.delete(parked);
-    if (siblings?.size === 0) this.byHolder.delete(parked.holder);
-  }
-
-  private releaseAbandoned(): void {
-    const now = this.clock.monotonic();
-    let count = 0;
-    this.timer = undefined;
-    for (const [key, { fields, at }] of this.leases) {
-      if (now < at + adoptionTime || count++ === turnReleasesMax) {
-        const next = Math.max(at + adoptionTime, now + 100 * millisecond);
-        this.timer = this.clock.at(next, () => this.releaseAbandoned());
-        return;
-      }
-      this.forget(key);
-      this.release(fields);
-    }
-  }
-
-  clear(): void {
+  close(): void {
+    this.isOpen = false;
     this.timer?.cancel();
     this.timer = undefined;
-    this.leases.clear();
-    this.byHolder.clear();
+    this.deadlines.clear();
+  }
+
+  /** Call for each request that changes an invisible time. A release must not follow its entry, and override it. */
+  used(fields: Fields): void {
+    if (this.deadlines.size === 0) return;
+    const receipt = receiptOf(fields, this.context.state);
+    if (this.deadlines.has(keyOf(receipt))) this.awaitAdoption(receipt);
+  }
+
+  /** A proxy adopts a lease by renewing it. It asks only once, so a leader that has been replaced must not respond. */
+  list({ consumerGroup: group = "", topic = "", parkedFor = "" }: Fields, reply: Reply): void {
+    const { state, log } = this.context;
+    log.confirm(reply, () => {
+      const leases = state.deliveries.parkedFor({ group, topic }, parkedFor).map(
+        (delivery): ParkedLease => ({
+          receipt: receiptText(state, topic, receiptFor({ group, topic }, delivery)),
+          attemptId: delivery.parking?.attemptId ?? "",
+          remainingMs: delivery.until - this.nowMs,
+        }),
+      );
+      reply({ body: toJson(leases) });
+    });
+  }
+
+  private awaitAdoption(receipt: Receipt): void {
+    if (!this.isOpen) return;
+    const key = keyOf(receipt);
+    this.deadlines.delete(key);
+    this.deadlines.set(key, { receipt, at: this.context.clock.monotonic() + adoptionTime });
+    this.schedule();
+  }
+
+  private schedule(): void {
+    if (this.timer !== undefined || this.isReleasing) return;
+    const { clock } = this.context;
+    const [first] = this.deadlines.values();
+    if (first === undefined) return;
+    this.timer = clock.at(Math.max(first.at, clock.monotonic() + releaseInterval), () => {
+      this.timer = undefined;
+      this.releaseAbandoned();
+    });
+  }
+
+  /** A lease keeps its deadline until it is no longer parked, so a release that the log refuses is repeated. */
+  private releaseAbandoned(): void {
+    const { state, clock, log } = this.context;
+    const [now, until] = [clock.monotonic(), this.nowMs];
+    const entries: Uint8Array[] = [];
+    let count = 0;
+    for (const [key, { receipt, at }] of this.deadlines) {
+      if (now < at || entries.length === batchReleasesMax || count++ === turnLeasesMax) break;
+      if (state.deliveries.isParked(receipt)) entries.push(receiptEntry({ ...receipt, until }));
+      else this.deadlines.delete(key);
+    }
+    if (entries.length === 0) return this.schedule();
+    this.isReleasing = true;
+    log.append(entries, () => {
+      this.isReleasing = false;
+      this.schedule();
+    });
   }
 }

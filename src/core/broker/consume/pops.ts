@@ -109,6 +109,8 @@ export class Pops {
       expType,
       maxReconsumeTimes,
       retry,
+      parkedFor,
+      attemptId = "",
     } = fields;
     if (code === requests.withdrawPop) return this.withdraw(connection, topic, popId, reply);
     const invisibleMs = Number(invisibleTime);
@@ -116,9 +118,15 @@ export class Pops {
       const receipt = receiptOf(fields, this.context.state);
       if (code === requests.ackMessage) return this.settleOrExtend(topic, receipt, reply);
       const hasFailed = retry === "true" && this.context.state.format >= 4;
+      const parking = parkedFor === undefined ? undefined : { client: parkedFor, attemptId };
       return this.settleOrExtend(
         topic,
-        { ...receipt, until: this.now + invisibleMs, ...(hasFailed && { hasFailed }) },
+        {
+          ...receipt,
+          until: this.now + invisibleMs,
+          ...(hasFailed && { hasFailed }),
+          ...(parking && { parking }),
+        },
         reply,
       );
     }

@@ -130,6 +130,8 @@ export class BrokerState implements Application {
   arrived: (topic: string, queue: number) => void = () => undefined;
   /** Called with the due time of each message that is added to the schedule. */
   scheduled: (due: number) => void = () => undefined;
+  /** Called for each lease that a proxy has parked. */
+  parked: (receipt: Receipt) => void = () => undefined;
   topicsChanged: () => void = () => undefined;
   topicDeleted: (topic: string) => void = () => undefined;
   neededFrom: (starts: readonly number[]) => number = () => 0;
@@ -253,11 +255,12 @@ export class BrokerState implements Application {
         );
       case kinds.receipt: {
         const receipt = fromJson<ReceiptChange>(content);
-        const { until, hasFailed } = receipt;
+        const { group, topic, queue, offset, attempt, until, hasFailed, parking } = receipt;
         const counted =
           until === undefined
             ? this.deliveries.acknowledge(receipt)
-            : this.deliveries.extend(receipt, until, hasFailed);
+            : this.deliveries.extend(receipt, until, hasFailed, parking);
+        if (counted && parking !== undefined) this.parked({ group, topic, queue, offset, attempt });
         return new Uint8Array([Number(counted)]);
       }
       case kinds.expire:

@@ -7,8 +7,10 @@ import {
   type Delivery,
   type DeliveryCopy,
   OpenDeliveries,
+  type Parking,
   type Place,
 } from "./open-deliveries.ts";
+import { parkingsOf, type SavedParkings, withoutParkings, withParkings } from "./parkings.ts";
 import { StateTables, type Table } from "./state-tables.ts";
 import type { Adoption, Take, Window } from "./takes.ts";
 
@@ -41,6 +43,7 @@ export type ProgressView = { readonly next: readonly number[]; readonly open: Op
 interface SavedProgress {
   readonly next: number[];
   readonly open: readonly Delivery[];
+  readonly parkings?: SavedParkings;
 }
 type Saved = readonly (readonly [string, SavedProgress])[];
 
@@ -60,13 +63,14 @@ type FirstOf = (queue: number, topic: string) => number;
 const keyOf = ({ queue, offset }: Place): string => `${queue}:${offset}`;
 const subscriptionKey = ({ group, topic }: Subscription): string => `${group}@${topic}`;
 
-const saveProgress = ({ next, listed }: Progress): SavedProgress => ({
-  next: [...next],
-  open: [...listed.values()],
-});
-const loadProgress = ({ next, open }: SavedProgress): Progress => ({
+function saveProgress({ next, listed }: Progress): SavedProgress {
+  const open = [...listed.values()];
+  const parkings = parkingsOf(open);
+  return { next: [...next], open: withoutParkings(open), ...(parkings && { parkings }) };
+}
+const loadProgress = ({ next, open, parkings }: SavedProgress): Progress => ({
   next,
-  listed: new Map(open.map((delivery) => [keyOf(delivery), delivery])),
+  listed: new Map(withParkings(open, parkings).map((delivery) => [keyOf(delivery), delivery])),
   open: new OpenDeliveries(),
 });
 const copyOf = ({ next, listed, open }: Progress): Progress => ({
@@ -77,6 +81,9 @@ const copyOf = ({ next, listed, open }: Progress): Progress => ({
 
 /** @param expired the commit log offset before which copies have expired. */
 export const hasCopy = ({ copy }: Delivery, expired: number): boolean => (copy?.at ?? -1) >= expired;
+
+/** What remains of a delivery when its deadline changes. */
+const withoutLease = ({ hasFailed: _, parking: __, ...kept }: Delivery): Delivery => kept;
 
 function setNext({ next }: Progress, queue: number, offset: number): void {
   while (next.length < queue) next.push(0);
@@ -261,11 +268,14 @@ export class Deliveries {
         this.close(subscription, delivery);
         continue;
       }
-      const { hasFailed: _, ...kept } = delivery;
-      const redelivery = { ...kept, attempt: delivery.attempt + 1, until: now + invisibleMs };
+      const redelivery = {
+        ...withoutLease(delivery),
+        attempt: delivery.attempt + 1,
+        until: now + invisibleMs,
+      };
       this.put(subscription, redelivery, delivery);
       // The size of an outcome is limited.
-      const { copy: __, ...reported } = redelivery;
+      const { copy: _, ...reported } = redelivery;
       taken.push(reported);
     }
   }
@@ -343,12 +353,33 @@ export class Deliveries {
   }
 
   /** Changes the deadline until which the message is invisible. @returns as `acknowledge`. */
-  extend(receipt: Receipt, until: number, hasFailed = false): boolean {
+  extend(receipt: Receipt, until: number, hasFailed = false, parking?: Parking): boolean {
     const delivery = this.find(receipt);
     if (delivery?.attempt !== receipt.attempt) return false;
-    const { hasFailed: _, ...kept } = delivery;
-    this.put(receipt, { ...kept, until, ...(hasFailed && { hasFailed }) }, delivery);
+    const lease = { until, ...(hasFailed && { hasFailed }), ...(parking && { parking }) };
+    this.put(receipt, { ...withoutLease(delivery), ...lease }, delivery);
     return true;
+  }
+
+  isParked(receipt: Receipt): boolean {
+    const delivery = this.find(receipt);
+    return delivery?.attempt === receipt.attempt && delivery.parking !== undefined;
+  }
+
+  *parked(): Generator<Receipt> {
+    for (const { group, topic } of this.subscriptions())
+      for (const { queue, offset, attempt } of this.of(group, topic)?.open.parked() ?? [])
+        yield { group, topic, queue, offset, attempt };
+  }
+
+  /** The deliveries that pops of a topic have made, and that are parked for a client. */
+  parkedFor({ group, topic }: Subscription, client: string): readonly Delivery[] {
+    const heldBy = (holder: string): Delivery[] => [
+      ...(this.of(group, holder)?.open.parkedFor(client) ?? []),
+    ];
+    const retries = heldBy(retryTopicOf(group));
+    if (topic === retryTopicOf(group)) return retries;
+    return [...heldBy(topic), ...retries.filter(({ origin }) => origin === topic)];
   }
 
   /** Continues a queue at another offset. The receipts of its open deliveries from `first` on become stale. */

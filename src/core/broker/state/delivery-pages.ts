@@ -1,4 +1,5 @@
 import type { Delivery, Place } from "./open-deliveries.ts";
+import { parkingsOf, type SavedParkings, withoutParkings, withParkings } from "./parkings.ts";
 import type { StateTables, Table } from "./state-tables.ts";
 
 /** Consecutive offsets that share a row. */
@@ -16,7 +17,11 @@ export class DeliveryPages {
   private readonly pages: Table<readonly Delivery[]>;
 
   constructor(tables: StateTables) {
-    this.pages = tables.define("delivery-pages");
+    this.pages = tables.define<readonly Delivery[]>("delivery-pages", {
+      save: withoutParkings,
+      noteOf: parkingsOf,
+      load: (page, _, note) => withParkings(page, note as SavedParkings | undefined),
+    });
   }
 
   /** Replaces the delivery at the same place, if there is one. */

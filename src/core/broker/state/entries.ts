@@ -8,7 +8,7 @@ import type { Sweep } from "./delayed-messages.ts";
 import type { Receipt } from "./deliveries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
 import type { LockChange } from "./lock-table.ts";
-import type { Delivery, DeliveryCopy } from "./open-deliveries.ts";
+import type { Delivery, DeliveryCopy, Parking } from "./open-deliveries.ts";
 import type { QueueStart } from "./queues.ts";
 import type { Adoption, Take } from "./takes.ts";
 import type { Abort, Checks, Half } from "./transaction-table.ts";
@@ -49,6 +49,8 @@ export interface ReceiptChange extends Receipt {
   readonly until?: number;
   /** As in `Delivery`. */
   readonly hasFailed?: true;
+  /** Releases up to 0.5 ignore it. */
+  readonly parking?: Parking;
 }
 
 /** What the state machine needs to know about a message, besides the message itself. */

@@ -15,6 +15,18 @@ export interface Delivery {
   readonly hasFailed?: true;
   /** From format 4, for a message in the group's retry topic: the topic whose pops deliver it. */
   readonly origin?: string;
+  readonly parking?: Parking;
+}
+
+/**
+ * Marks a lease that a stopping proxy has extended for a push consumer, until its deadline changes again. A broker
+ * lacks it if release 0.5 or earlier applied the entry or wrote the snapshot, so no entry's effect may depend on it.
+ */
+export interface Parking {
+  /** The consumer's client id. */
+  readonly client: string;
+  /** The id of the call that delivered the message. */
+  readonly attemptId: string;
 }
 
 /** Keeps an unacknowledged message available to its consumer group after it has expired from its queue. */
@@ -56,6 +68,8 @@ export class OpenDeliveries {
   private readonly byOrigin = new Map<string | undefined, Deadlines>();
   /** Message groups with an open delivery. Their next message must wait. */
   private readonly held = new Set<string>();
+  /** The parked deliveries. No entry is empty. */
+  private readonly byClient = new Map<string, Set<Delivery>>();
 
   get size(): number {
     return this.all.size;
@@ -100,6 +114,14 @@ export class OpenDeliveries {
     return this.byOrigin.keys();
   }
 
+  *parked(): Generator<Delivery> {
+    for (const deliveries of this.byClient.values()) yield* deliveries;
+  }
+
+  parkedFor(client: string): Iterable<Delivery> {
+    return this.byClient.get(client) ?? [];
+  }
+
   add(delivery: Delivery): void {
     this.link(delivery);
     if (delivery.order !== undefined) this.held.add(heldKey(delivery));
@@ -113,6 +135,7 @@ export class OpenDeliveries {
       const list = this.deadlineListOf(delivery);
       if (!byList.has(list)) byList.set(list, []);
       byList.get(list)?.push(delivery);
+      this.linkParked(delivery);
       if (delivery.order !== undefined) this.held.add(heldKey(delivery));
     }
     for (const [list, items] of byList) list.fill(items);
@@ -141,6 +164,21 @@ export class OpenDeliveries {
   private link(delivery: Delivery): void {
     this.deadlineListOf(delivery).add(delivery);
     this.all.add(delivery);
+    this.linkParked(delivery);
+  }
+
+  private linkParked(delivery: Delivery): void {
+    const client = delivery.parking?.client;
+    if (client === undefined) return;
+    this.byClient.set(client, (this.byClient.get(client) ?? new Set<Delivery>()).add(delivery));
+  }
+
+  private unlinkParked(delivery: Delivery): void {
+    const client = delivery.parking?.client;
+    if (client === undefined) return;
+    const siblings = this.byClient.get(client);
+    siblings?.delete(delivery);
+    if (siblings?.size === 0) this.byClient.delete(client);
   }
 
   private unlink(delivery: Delivery): void {
@@ -148,6 +186,7 @@ export class OpenDeliveries {
     (delivery.hasFailed ? failed : leased).delete(delivery);
     if (leased.size + failed.size === 0) this.byOrigin.delete(delivery.origin);
     this.all.delete(delivery);
+    this.unlinkParked(delivery);
   }
 
   /** @param deliveries all those of one queue between two offsets, in order. */
@@ -164,6 +203,9 @@ export class OpenDeliveries {
       if (leased.size + failed.size === 0) this.byOrigin.delete(origin);
     }
     this.all.deleteAll(isDeleted);
-    for (const delivery of deliveries) if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
+    for (const delivery of deliveries) {
+      if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
+      this.unlinkParked(delivery);
+    }
   }
 }

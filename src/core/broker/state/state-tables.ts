@@ -24,7 +24,9 @@ export class Table<Value> extends SnapshotMap<Value> {
 /** Converts a table's values to and from what JSON can hold. */
 export interface Codec<Value, Saved> {
   save(value: Value): Saved;
-  load(saved: Saved, key: string): Value;
+  load(saved: Saved, key: string, note?: unknown): Value;
+  /** An optional fourth element of the value's row, which releases up to 0.5 skip. */
+  noteOf?(value: Value): unknown;
 }
 
 const unchanged: Codec<unknown, unknown> = { save: (value) => value, load: (saved) => saved };
@@ -60,7 +62,8 @@ export class StateTables {
       let lines = text;
       for (const { name, codec, rows } of parts)
         for (const [key, value] of rows) {
-          lines += `${JSON.stringify([name, key, codec.save(value)])}\n`;
+          const [saved, note] = [codec.save(value), codec.noteOf?.(value)];
+          lines += `${JSON.stringify(note === undefined ? [name, key, saved] : [name, key, saved, note])}\n`;
           if (lines.length < stepLength) continue;
           yield lines;
           lines = "";
@@ -93,14 +96,14 @@ export class StateTables {
     return head;
   }
 
-  private load([name, key, saved]: readonly [string, string, unknown]): void {
+  private load([name, key, saved, note]: readonly [string, string, unknown, unknown?]): void {
     const known = this.tables.get(name);
     if (known === undefined)
       throw new LogError(
         "wrong-version",
         `a snapshot has the table ${name}, which this version does not know`,
       );
-    known.table.set(key, known.codec.load(saved, key));
+    known.table.set(key, known.codec.load(saved, key, note));
   }
 }
 

@@ -574,6 +574,7 @@ export class StateModel {
       const {
         copy,
         hasFailed: _,
+        parking: __,
         ...delivery
       } = { ...one, attempt: one.attempt + 1, until: take.now + take.invisibleMs };
       const queue =
@@ -621,15 +622,25 @@ export class StateModel {
   }
 
   /** Acknowledges a delivery or, with `until`, changes its deadline. @returns false for a stale receipt. */
-  private settle({ group, topic, queue, offset, attempt, until, hasFailed }: ReceiptChange): boolean {
+  private settle({
+    group,
+    topic,
+    queue,
+    offset,
+    attempt,
+    until,
+    hasFailed,
+    parking,
+  }: ReceiptChange): boolean {
     const open = this.subscription(group, topic)?.open ?? [];
     const at = open.findIndex(
       (one) => one.queue === queue && one.offset === offset && one.attempt === attempt,
     );
     const one = open[at];
     if (one === undefined) return false;
-    const { hasFailed: _, ...kept } = one;
-    open.splice(at, 1, ...(until === undefined ? [] : [{ ...kept, until, ...(hasFailed && { hasFailed }) }]));
+    const { hasFailed: _, parking: __, ...kept } = one;
+    const marks = { ...(hasFailed && { hasFailed }), ...(parking && { parking }) };
+    open.splice(at, 1, ...(until === undefined ? [] : [{ ...kept, until, ...marks }]));
     return true;
   }
 }

@@ -23,7 +23,7 @@ import { expectDenial, withinOrigins } from "./access.ts";
 import { AdoptionModel } from "./adoptions.ts";
 import { ClientModel } from "./clients.ts";
 import { ConsumerModel } from "./consumers.ts";
-import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
+import { afterConfirmation, afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
 import { expectFilterCheck } from "./filters.ts";
 import { type ForwardingModel, isForwardable } from "./forwarding.ts";
 import { expectCounts } from "./group-counts.ts";
@@ -91,9 +91,6 @@ const followerRequests: readonly number[] = [
   requests.getConsumerRunningInfo,
 ];
 
-const deliveryKey = ({ group, topic, queue, offset, attempt }: Receipt): string =>
-  [group, topic, queue, offset, attempt].join(" ");
-
 /** Observes one broker process at its ports, and compares everything that it does with the model. */
 export class BrokerMonitor implements ServerModel {
   readonly checker = "broker-response";
@@ -116,8 +113,6 @@ export class BrokerMonitor implements ServerModel {
   private readonly retention: MessageRetentionModel;
   private readonly registrations: RegistrationModel;
   private readonly pops = new Map<string, PopModel>();
-  /** The receipts that a proxy has parked here. Their consumers check when the broker releases them. */
-  private readonly parked = new Set<string>();
   private readonly links = new Set<MonitoredLink>();
   private readonly diverted = new WeakSet<Frame>();
   private attached: { readonly service: BrokerService; readonly replica: ReplicaModel } | undefined;
@@ -342,6 +337,16 @@ export class BrokerMonitor implements ServerModel {
     return candidates.find((pops) => pops.awaits(receipt)) ?? this.popsOf(receipt);
   }
 
+  /** The consumers check when the broker does that. */
+  private releasesParkedLease(command: Command): boolean {
+    if (command.kind !== "receipt" || command.receipt.until !== this.context.nowMs()) return false;
+    const { group, topic, queue, offset, attempt } = command.receipt;
+    return (this.context.state().subscription(group, topic)?.open ?? []).some(
+      (one) =>
+        one.queue === queue && one.offset === offset && one.attempt === attempt && one.parking !== undefined,
+    );
+  }
+
   /** The broker wakes waiting pops in the next turn. The check follows a turn later. */
   private expectWakeUp(topic: string, group?: string): void {
     for (const pops of group === undefined ? this.pops.values() : [this.popsOf({ group, topic })]) {
@@ -388,8 +393,7 @@ export class BrokerMonitor implements ServerModel {
       case "take":
         return this.popsOf(first.take).proposed(commands);
       case "receipt":
-        if (first.receipt.until !== undefined && this.parked.delete(deliveryKey(first.receipt)))
-          return () => undefined;
+        if (commands.every((command) => this.releasesParkedLease(command))) return () => undefined;
         return this.popsFor(first.receipt).proposed(commands);
       case "adoption":
         return this.adoptions.proposed(first.adoption);
@@ -615,16 +619,17 @@ export class BrokerMonitor implements ServerModel {
         });
       }
       case requests.changeInvisibleTime: {
+        const { parkedFor: client, attemptId = "" } = fields;
         const receipt = {
           ...receiptIn(context, fields),
           until: context.nowMs() + Number(fields["invisibleTime"]),
           ...(fields["retry"] === "true" && context.state().format >= 4 && { hasFailed: true as const }),
+          ...(client !== undefined && { parking: { client, attemptId } }),
         };
-        if (fields["parkedFor"] !== undefined) this.parked.add(deliveryKey(receipt));
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
       }
       case requests.listParkedLeases:
-        return { code: codes.success, hasAnyBody: true };
+        return afterConfirmation(context, codes.success, () => ({ code: codes.success, hasAnyBody: true }));
       case requests.createTopic:
         return this.expectTopics([fields]);
       case requests.createTopics: {
