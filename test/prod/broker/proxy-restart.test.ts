@@ -79,6 +79,22 @@ describe("a message that a push consumer processes while its proxy restarts", fu
     expect(visibleAfter(2)).to.deep.equal(["slow"]);
   });
 
+  it("is redelivered if the consumer repeats that call before it opens its telemetry stream", async () => {
+    cluster.connect();
+    await repeatCall();
+    await connect();
+    await cluster.call("QueryAssignment", resources, headers);
+    while (parked().length > 0) await sleep(5);
+    expect(visibleAfter(2)).to.deep.equal(["slow"]);
+  });
+
+  it("is redelivered without a query for the assignment, which may reach a proxy that has not seen that call", async () => {
+    await connect();
+    await repeatCall();
+    for (let tries = 0; tries < 1_000 && parked().length > 0; tries++) await sleep(5);
+    expect(visibleAfter(2)).to.deep.equal(["slow"]);
+  });
+
   it("stays invisible for two minutes after a change of leader, and can be acknowledged", async () => {
     cluster.broker.clock.pass(100 * second);
     cluster.broker.restart();

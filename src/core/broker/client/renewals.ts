@@ -108,7 +108,8 @@ export class Renewals {
       if (message !== undefined) this.release(message);
     }
     const attempt = { id: attemptId, startedAt: now, receipts: [], isAbandoned: false };
-    if (this.clients.has(client)) this.attempts.set(key, attempt);
+    // After a restart of the proxy, the repeated call may arrive before the client's telemetry stream.
+    this.attempts.set(key, attempt);
     return attempt;
   }
 

@@ -118,6 +118,14 @@ export class GrpcMessages {
       return [{ status: refusal(codes.unsupported, "messages are filtered by tags or by SQL92") }];
     const attempt =
       isRenewed && attemptId ? this.renewals.begin(client, attemptId, performance.now()) : undefined;
+    const broker = brokerNameOf(request);
+    // Only this proxy learns that the call is repeated, and it may stop before the next query for an assignment.
+    if (attempt !== undefined && broker !== "")
+      void this.adopt(
+        { group: request.group, topic: request.messageQueue.topic, caller: request.caller },
+        client,
+        broker,
+      );
     const answer = await this.pop(request, call, {
       consumerGroup: request.group.name,
       topic: request.messageQueue.topic.name,
