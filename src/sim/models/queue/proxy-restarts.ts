@@ -24,6 +24,8 @@ interface Consumer extends PushClient {
   /** Of its next receive call. It changes once a call has a response. */
   attempt: number;
   isReceiving: boolean;
+  /** The start of its latest receive call that returned no message. */
+  foundNothingAt: Micros;
 }
 
 /** A consumer's processing of one delivery. */
@@ -95,7 +97,7 @@ class ProxyRestarts extends BrokerGroups {
 
   private addConsumer(group: Group): void {
     const id = `consumer-${++this.consumerCount}`;
-    this.consumers.add({ id, group, running: new Set(), attempt: 0, isReceiving: false });
+    this.consumers.add({ id, group, running: new Set(), attempt: 0, isReceiving: false, foundNothingAt: 0 });
     this.proxy?.renewals.connected(id);
   }
 
@@ -143,9 +145,11 @@ class ProxyRestarts extends BrokerGroups {
 
   private *receive(consumer: Consumer, proxy: ProxyProcess): Task<void> {
     const { dice } = proxy.process;
+    const startedAt = this.world.now();
     consumer.isReceiving = true;
     const deliveries = yield* proxy.receive(consumer, String(consumer.attempt), dice.between(1, 4));
     consumer.isReceiving = false;
+    if (deliveries.length === 0) consumer.foundNothingAt = startedAt;
     const isResponseLost = !this.clients.isFinished && dice.oneIn(8);
     if (isResponseLost || !this.consumers.has(consumer)) return;
     consumer.attempt += 1;
@@ -225,14 +229,19 @@ class ProxyRestarts extends BrokerGroups {
     this.startProxy();
     yield* pause(clock, period / 2);
     this.crash(consumerOf("crashes-after-adoption"));
+    const crashedAt = this.world.now();
     for (const [group, time] of [
       ["crashes-after-adoption", period],
-      ["crashes-before-adoption", adoptionTime - period],
+      ["crashes-before-adoption", adoptionTime],
     ] as const) {
-      this.finalStep = `the last message is redelivered to ${group}`;
-      yield* pause(clock, time);
-      if (!this.completed.has(keyOf(group, serial)))
-        this.fail(serial, `is not redelivered in time to ${group}`);
+      const isRedelivered = (): boolean =>
+        this.completed.has(keyOf(group, serial)) || this.runsOf(group).some((run) => run.serial === serial);
+      // The message must be visible by then. The crashed consumer's other messages may precede it, a few in each call.
+      yield* this.until(
+        `the last message is redelivered to ${group}`,
+        () => isRedelivered() || consumerOf(group).foundNothingAt >= crashedAt + time,
+      );
+      if (!isRedelivered()) this.fail(serial, `is not redelivered in time to ${group}`);
     }
   }
 
