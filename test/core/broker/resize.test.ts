@@ -79,6 +79,17 @@ describe("a change of a topic's queues", () => {
     expect(resize(2, 2, force).code).to.equal(0);
   });
 
+  it("is refused for a removed queue before it is for order, with a remedy that works", () => {
+    broker.send("t", "ordered", { __SHARDINGKEY: "k" }, { e: "0" });
+    broker.send("t", "last queue", {}, { e: "3" });
+    const remedy = /^cannot remove queue 3 .* keep the 4 read queues and add the attribute \+force=true/;
+    expect(resize(2).remark).to.match(remedy);
+    expect(resize(2, 2, force).remark).to.match(remedy);
+    expect(bodiesIn(pop())).to.have.length(2);
+    expect(resize(2, 2, force).remark).to.match(remedy);
+    expect(resize(4, 2, force).code).to.equal(0);
+  });
+
   it("does not remove a queue by force while a message is on its way to it", () => {
     const ids = [
       broker.peer.post(requests.sendMessageV2, { b: "t", e: "3" }),

@@ -62,11 +62,11 @@ function updatedTopic(current: Topic | undefined, fields: Fields): Topic {
 
 const existed: RemotingResponse = { fields: { existed: "true" } };
 
-function howToForce(state: BrokerState, topic: Topic): string {
-  const remedy = mayForce(state, topic)
-    ? "To change it anyway"
-    : "Removing read queues cannot be forced. To change only the write queues anyway";
-  return `${remedy}, add the attribute ${forceAttribute} (mqadmin updateTopic -a ${forceAttribute})`;
+function howToForce(current: Topic, topic: Topic): string {
+  const remedy = removesQueues(current, topic)
+    ? `Removing read queues cannot be forced. To force a change of the write queues, keep the ${current.readQueues} read queues and`
+    : "To change it anyway,";
+  return `${remedy} add the attribute ${forceAttribute} (mqadmin updateTopic -a ${forceAttribute})`;
 }
 
 function describeHazard({ name, readQueues }: Topic, { kind, queue, group }: ResizeHazard): string {
@@ -99,16 +99,17 @@ function mayForce(state: BrokerState, topic: Topic): boolean {
 /** @returns why a change that is not forced is unsafe now. */
 function refusalOf(state: BrokerState, topic: Topic): RemotingResponse | undefined {
   const current = state.topics.get(topic.name);
+  if (current === undefined) return undefined;
   // Before format 4, nothing would reject a message that is in flight to its former queue.
-  if (state.format < 4 && current !== undefined && isResize(current, topic))
+  if (state.format < 4 && isResize(current, topic))
     return refuse(
       responseCodes.notServing,
-      `the queues of topic ${topic.name} can be changed safely once every broker of the group runs this version. ${howToForce(state, topic)}`,
+      `the queues of topic ${topic.name} can be changed safely once every broker of the group runs this version. ${howToForce(current, topic)}`,
     );
   const hazard = resizeHazardOf(state, topic);
   return (
     hazard &&
-    refuse(responseCodes.illegalOperation, `${describeHazard(topic, hazard)}. ${howToForce(state, topic)}`)
+    refuse(responseCodes.illegalOperation, `${describeHazard(topic, hazard)}. ${howToForce(current, topic)}`)
   );
 }
 

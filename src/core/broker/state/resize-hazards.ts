@@ -23,34 +23,48 @@ export const removesQueues = (from: Topic, to: Topic): boolean => to.readQueues 
 /** Whether a change can have a hazard at all. */
 export const isResize = (from: Topic, to: Topic): boolean => removesQueues(from, to) || movesGroups(from, to);
 
-/** Brokers may find different hazards in the same state, but all or none find one. */
+/**
+ * Brokers may find different hazards in the same state, but all or none find one. That of a removed queue comes first,
+ * because it remains when the groups have caught up, and cannot be forced.
+ */
 export function resizeHazardOf(state: BrokerState, to: Topic): ResizeHazard | undefined {
   const from = state.topics.get(to.name);
   if (from === undefined || !isResize(from, to)) return undefined;
-  // Retries and dead letters have no order.
-  const keepsOrder = !movesGroups(from, to) || isGroupTopic(to.name);
-  /** The messages before this offset must be settled. */
-  const limitOf = (queue: Queue): number => {
-    if (queue.id >= to.readQueues) return queue.end;
-    if (keepsOrder) return 0;
-    return isMarkedOrdered(from) ? queue.end : state.placement.orderedEnd(queue);
-  };
-  const hazard = ({ id }: Queue, group?: string): ResizeHazard => ({
-    kind: id >= to.readQueues ? "strands" : "reorders",
-    queue: id,
-    group,
-  });
-  const groups = state.readers.groupsOf(to.name);
-  if (groups.size === 0) {
-    const unread = state.queuesOf(to.name).find((queue) => queue.first < limitOf(queue));
-    return unread && hazard(unread);
-  }
-  for (const group of groups.keys())
-    for (const { queue, consumerOffset, pullOffset } of progressOf(state, group, to.name)) {
-      // A message in flight outlives its expiry from the queue.
-      const unsettled = consumerOffset < pullOffset ? consumerOffset : Math.max(pullOffset, queue.first);
-      if (unsettled < limitOf(queue)) return hazard(queue, group);
-    }
+  return removalHazardOf(state, to) ?? orderHazardOf(state, from, to);
+}
+
+function removalHazardOf(state: BrokerState, to: Topic): ResizeHazard | undefined {
+  const unsettled = unsettledIn(state, to, ({ id, end }) => (id >= to.readQueues ? end : 0));
+  if (unsettled !== undefined) return { kind: "strands", ...unsettled };
   const retained = state.queuesOf(to.name).find(({ id, first, end }) => id >= to.readQueues && first < end);
   return retained && { kind: "hides", queue: retained.id, group: undefined };
+}
+
+function orderHazardOf(state: BrokerState, from: Topic, to: Topic): ResizeHazard | undefined {
+  // Retries and dead letters have no order.
+  if (!movesGroups(from, to) || isGroupTopic(to.name)) return undefined;
+  const unsettled = unsettledIn(state, to, (queue) =>
+    isMarkedOrdered(from) ? queue.end : state.placement.orderedEnd(queue),
+  );
+  return unsettled && { kind: "reorders", ...unsettled };
+}
+
+/** @param limitOf the offset before which the messages of a queue must be settled. */
+function unsettledIn(
+  state: BrokerState,
+  { name }: Topic,
+  limitOf: (queue: Queue) => number,
+): Omit<ResizeHazard, "kind"> | undefined {
+  const groups = state.readers.groupsOf(name);
+  if (groups.size === 0) {
+    const unread = state.queuesOf(name).find((queue) => queue.first < limitOf(queue));
+    return unread && { queue: unread.id, group: undefined };
+  }
+  for (const group of groups.keys())
+    for (const { queue, consumerOffset, pullOffset } of progressOf(state, group, name)) {
+      // A message in flight outlives its expiry from the queue.
+      const unsettled = consumerOffset < pullOffset ? consumerOffset : Math.max(pullOffset, queue.first);
+      if (unsettled < limitOf(queue)) return { queue: queue.id, group };
+    }
+  return undefined;
 }
