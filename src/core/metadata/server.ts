@@ -17,7 +17,6 @@ import type { MetadataLimits } from "./limits.ts";
 import { type ConnectEntry, encodeEntry, type MetadataEntry, type RequestEntry } from "./log-entry.ts";
 import type { ConnectRequest } from "./records.ts";
 import type { Refusal } from "./refusal.ts";
-import type { Session } from "./session.ts";
 import { SessionTracker } from "./session-tracker.ts";
 import type { Connected, MetadataState, StateListener } from "./state.ts";
 import type { Change } from "./transaction.ts";
@@ -310,6 +309,26 @@ export class MetadataServer implements StateListener {
         "session-limit",
         `the ensemble has its limit of ${this.limits.sessionsMax} sessions`,
       );
+    if (!resumes || this.state.sessions.has(request.sessionId))
+      return this.proposeConnect(connection, request);
+    // The session has ended, or this server has yet to apply its opening, and with it its timeout.
+    const barrier: MetadataEntry = { kind: "sync", ...this.tag() };
+    this.append(barrier.number, encodeEntry(barrier), {
+      applied: () => {
+        if (!connection.isClosed) this.proposeConnect(connection, request);
+      },
+      lost: () => connection.end(),
+    });
+  }
+
+  /**
+   * A session keeps the timeout with which it was opened. Its client may rely on that timeout on another connection,
+   * and resumes can be committed in any order, so even a longer timeout could later be replaced by a shorter one.
+   * The rule is here, not in `MetadataState`, because servers of 0.5 apply the timeout of every connect entry.
+   */
+  private proposeConnect(connection: ZooKeeperConnection, request: ConnectRequest): void {
+    const resumes = request.sessionId !== 0n;
+    const known = resumes ? this.state.sessions.get(request.sessionId) : undefined;
     const { sessionTimeoutMin, sessionTimeoutMax } = this.limits;
     const timeout = Math.min(Math.max(request.timeOut * millisecond, sessionTimeoutMin), sessionTimeoutMax);
     const entry: ConnectEntry = {
@@ -318,7 +337,7 @@ export class MetadataServer implements StateListener {
       resumes,
       session: resumes ? request.sessionId : this.newSession(),
       password: resumes ? (request.passwd ?? new Uint8Array(0)) : this.options.secret(16),
-      timeoutMs: Math.floor(timeout / millisecond),
+      timeoutMs: known?.timeoutMs ?? Math.floor(timeout / millisecond),
       lastZxidSeen: request.lastZxidSeen,
     };
     if (resumes)
@@ -446,10 +465,10 @@ export class MetadataServer implements StateListener {
     if (events !== undefined) for (const change of changes) events.emit(changeEvent(change, this.state.zxid));
   }
 
-  connected(entry: ConnectEntry, outcome: Connected, index: number, previous: Session | undefined): void {
+  connected(entry: ConnectEntry, outcome: Connected, index: number): void {
     const isLocal = entry.origin === this.origin;
     if (outcome === "opened") this.sessionTracker.opened(entry, isLocal);
-    if (outcome === "resumed") this.sessionTracker.resumed(entry, isLocal, previous?.timeoutMs ?? 0);
+    if (outcome === "resumed") this.sessionTracker.resumed(entry, isLocal);
     const local = isLocal ? this.connecting.get(entry.number) : undefined;
     // Every server numbers its entries from 1.
     if (local !== undefined) this.connecting.delete(entry.number);

@@ -59,11 +59,6 @@ export class SessionTracker {
   private readonly activities = new Map<bigint, Activity>();
   /** Sessions whose connection to this server has closed, with the time of their last activity. */
   private readonly disconnected = new Map<bigint, Micros>();
-  /**
-   * Sessions that were resumed with a shorter timeout, with the time until which their client may rely on the
-   * longer one. Followers keep it too, because the state has only the latest timeout.
-   */
-  private readonly longerLeases = new Map<bigint, Micros>();
   /** Whether this node led at the last step, in `term`. `activities` and `leadingSince` are valid only then. */
   private leading = false;
   private leadingSince: Micros = 0;
@@ -112,8 +107,6 @@ export class SessionTracker {
       this.leaderSeenAt = this.now;
       this.hasSeenLeader = true;
     }
-    for (const [session, until] of this.longerLeases)
-      if (until <= this.now) this.longerLeases.delete(session);
     this.steps += 1;
     if (!log.leads) {
       this.leading = false;
@@ -172,13 +165,8 @@ export class SessionTracker {
    * have abandoned the new connection and still use the previous one. If it has not, a report about the previous
    * one may still be on its way, and must not end the lease of the new one.
    */
-  resumed(entry: ConnectEntry, isLocal: boolean, previousTimeoutMs: number): void {
+  resumed(entry: ConnectEntry, isLocal: boolean): void {
     const { session } = entry;
-    if (entry.timeoutMs < previousTimeoutMs) {
-      const reliedOnUntil =
-        this.now + this.reportDelayMax(previousTimeoutMs) + previousTimeoutMs * millisecond;
-      this.longerLeases.set(session, Math.max(reliedOnUntil, this.longerLeases.get(session) ?? 0));
-    }
     const activity = this.activityOf(session);
     if (activity === undefined) return;
     const previousUntil = this.answeredUntil(session);
@@ -231,7 +219,6 @@ export class SessionTracker {
     const silent: bigint[] = [];
     for (const { id, timeoutMs } of state.sessions.values()) {
       if (this.now < this.answeredUntil(id) + timeoutMs * millisecond) continue;
-      if (this.longerLeases.has(id)) continue;
       if (silent.push(id) >= entryItemsMax) break;
     }
     if (silent.length === 0) return;

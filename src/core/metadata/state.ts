@@ -35,8 +35,7 @@ export interface StateListener {
    * event.
    */
   ended(session: bigint, entry: MetadataEntry): void;
-  /** @param previous the session as it was before the entry, if it existed. */
-  connected(entry: ConnectEntry, outcome: Connected, attachment: number, previous: Session | undefined): void;
+  connected(entry: ConnectEntry, outcome: Connected, attachment: number): void;
   /** `outcome` is undefined if the entry is stale, or an earlier entry of its connection is missing. */
   answered(entry: RequestEntry, write: Write | undefined, outcome: Outcome | undefined): void;
   /** A snapshot has replaced the state. The changes in between are not reported. */
@@ -130,9 +129,8 @@ export class MetadataState implements Application {
   }
 
   private connect(entry: ConnectEntry): void {
-    const previous = this.sessions.get(entry.session);
     const outcome = this.attach(entry);
-    this.listener?.connected(entry, outcome, this.index, previous);
+    this.listener?.connected(entry, outcome, this.index);
   }
 
   private attach({

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
+import { decodeEntry, encodeEntry } from "#core/metadata/log-entry";
 import { ScriptedEnsemble, timeoutMs } from "./support/scripted-ensemble.ts";
 
 /** Runs until the session expires, which must be at least one timeout after the last answered ping. */
@@ -166,6 +167,45 @@ describe("a session lasts for its timeout after the last response", () => {
       expectExpiryAfter(ensemble, 4_500);
     });
 
+  for (const isStale of [false, true])
+    it(`if a resume on a ${isStale ? "stale" : "current"} server asks for a shorter timeout, and a restarted server leads`, () => {
+      const ensemble = new ScriptedEnsemble(3);
+      const [, follower, other] = ensemble.members;
+      other.isApplying = !isStale;
+      const client = ensemble.connect(follower);
+      ensemble.runUntil(900);
+      const session = client.session();
+      ensemble.cutOff(follower);
+      const abandoned = ensemble.connect(other, session, 4_000);
+      ensemble.runUntil(950);
+      ensemble.reconnect(other);
+      abandoned.reset();
+      ensemble.runUntil(1_000);
+      expect(ensemble.committed.sessions.get(session.sessionId).attachment).to.be.above(0);
+      ensemble.restart(other);
+      ensemble.elect(other);
+      ensemble.runUntil(4_500);
+      ping(client);
+      expectExpiryAfter(ensemble, 4_500);
+    });
+
+  it("if an abandoned resume is committed after one that asks for a longer timeout", () => {
+    const ensemble = new ScriptedEnsemble(3);
+    const [leader, follower, slow] = ensemble.members;
+    const previous = ensemble.connect(follower);
+    ensemble.runUntil(900);
+    const session = previous.session();
+    slow.isHolding = true;
+    ensemble.connect(slow, session).reset();
+    const client = ensemble.connect(follower, session, 40_000);
+    ensemble.runUntil(1_000);
+    const { timeOut } = client.session();
+    ensemble.release(slow);
+    ensemble.restart(leader);
+    ensemble.runUntil(900 + timeOut);
+    expect(ensemble.committed.sessions.size).to.equal(1);
+  });
+
   it("in any order of pings, resumes, delayed entries and elections", () => {
     const kinds = ["ping", "resume", "reset", "hold", "release", "overtake", "cut off", "reconnect", "elect"];
     const step = fc.record({
@@ -202,15 +242,42 @@ describe("a session lasts for its timeout after the last response", () => {
   });
 });
 
+describe("a resumed session", () => {
+  for (const requestedMs of [4_000, 40_000])
+    for (const isStale of [false, true])
+      it(`keeps its timeout if the client asks a ${isStale ? "stale" : "current"} server for ${requestedMs} ms`, () => {
+        const ensemble = new ScriptedEnsemble(2);
+        const [leader, follower] = ensemble.members;
+        follower.isApplying = !isStale;
+        const previous = ensemble.connect(leader);
+        ensemble.runUntil(100);
+        const session = previous.session();
+        const client = ensemble.connect(follower, session, requestedMs);
+        ensemble.runUntil(200);
+        ensemble.reconnect(follower);
+        ensemble.runUntil(300);
+        expect(client.session()).to.include({ sessionId: session.sessionId, timeOut: timeoutMs });
+        expect(ensemble.committed.sessions.get(session.sessionId).timeoutMs).to.equal(timeoutMs);
+      });
+
+  it("takes the timeout of an entry that a server of 0.5 has proposed, as that server does", () => {
+    const ensemble = new ScriptedEnsemble(1);
+    const client = ensemble.connect(ensemble.leader);
+    ensemble.runUntil(100);
+    const { sessionId } = client.session();
+    const opening = decodeEntry(ensemble.bodies[0]);
+    ensemble.commit(encodeEntry({ ...opening, origin: 1, resumes: true, timeoutMs: 4_000 }));
+    expect(ensemble.committed.sessions.get(sessionId).timeoutMs).to.equal(4_000);
+  });
+});
+
 function checkSchedule(firstServer, steps) {
   const ensemble = new ScriptedEnsemble(3);
   const first = ensemble.connect(ensemble.members[firstServer]);
   ensemble.runUntil(100);
   const session = first.session();
   // The nth frame on a connection answers its nth request.
-  const connections = [
-    { client: first, member: ensemble.members[firstServer], grantedMs: timeoutMs, sentAtMs: [] },
-  ];
+  const connections = [{ client: first, member: ensemble.members[firstServer], sentAtMs: [] }];
   let expiredAtMs: number | undefined;
   ensemble.onCommit = () => {
     if (ensemble.committed.sessions.size === 0) expiredAtMs ??= ensemble.nowMs;
@@ -227,7 +294,7 @@ function checkSchedule(firstServer, steps) {
     // The response to the connect request may report that the session has expired, so it promises nothing here.
     if (kind === "resume") {
       const client = ensemble.connect(member, session, requestedMs);
-      connections.push({ client, member, grantedMs: requestedMs, sentAtMs: [undefined] });
+      connections.push({ client, member, sentAtMs: [undefined] });
     }
     if (kind === "reset") connection.client.reset();
     if (kind === "hold") member.isHolding = true;
@@ -247,7 +314,7 @@ function checkSchedule(firstServer, steps) {
   }
   ensemble.runUntil(ensemble.nowMs + 3 * timeoutMs);
   expect(expiredAtMs).to.be.a("number");
-  for (const { client, grantedMs, sentAtMs } of connections)
+  for (const { client, sentAtMs } of connections)
     for (const timeMs of sentAtMs.slice(0, client.waiting))
-      if (timeMs !== undefined) expect(expiredAtMs).to.be.at.least(timeMs + grantedMs);
+      if (timeMs !== undefined) expect(expiredAtMs).to.be.at.least(timeMs + timeoutMs);
 }

@@ -35,10 +35,18 @@ export class ScriptedEnsemble {
       deposedAt: undefined,
     }));
     this.leader = this.members[0];
-    for (const [index, member] of this.members.entries()) {
-      const log = { state: () => member.state, of: () => this.logOf(member) };
-      member.server = serverOn(log, this.clock, { serverId: index + 1 }).server;
-    }
+    for (const member of this.members) this.start(member);
+  }
+
+  start(member) {
+    const log = { state: () => member.state, of: () => this.logOf(member) };
+    member.server = serverOn(log, this.clock, { serverId: this.members.indexOf(member) + 1 }).server;
+  }
+
+  /** The new process has the member's state, as if from a snapshot. */
+  restart(member) {
+    member.server.stop();
+    this.start(member);
   }
 
   logOf(member) {

@@ -40,7 +40,6 @@ export class Participant {
   private readonly dice: Dice;
   private readonly requests: RequestGenerator;
   private session: Credentials = noSession;
-  private requestedMs = 0;
   private timeout: Micros = 2 * second;
   private lastZxid = 0;
   private link: SessionLink | undefined;
@@ -266,10 +265,9 @@ export class Participant {
     const { dice, lastZxid } = this;
     this.leavesOnceConnected = false;
     this.afterLogin = undefined;
-    if (this.session === noSession) this.requestedMs = dice.pick(timeoutsMs);
     const frame = connectFrame(this.session, {
       lastZxid,
-      timeoutMs: this.requestedMs,
+      timeoutMs: dice.pick(timeoutsMs),
       hasReadOnlyFlag: dice.oneIn(2),
     });
     const link: SessionLink = new SessionLink(

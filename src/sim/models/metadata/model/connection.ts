@@ -267,13 +267,14 @@ export class ModelConnection {
     this.respond();
   }
 
-  private attach({ session, password, timeoutMs }: ConnectCommand, { connected, after }: Step): void {
+  private attach({ session, password }: ConnectCommand, { connected, after }: Step): void {
     if (connected === "taken") return;
     if (connected === "ahead") {
       this.mustClose = "its client has seen a later zxid";
       return;
     }
     const isAttached = connected === "attached";
+    const timeoutMs = after.sessions.get(session)?.timeoutMs ?? 0;
     this.expect(
       "the connect response",
       [],

@@ -80,7 +80,7 @@ export class Step {
     resumes,
     session: id,
     password,
-    timeoutMs,
+    timeoutMs: negotiatedMs,
     origin,
     lastZxid,
   }: ConnectCommand): Step["connected"] {
@@ -89,6 +89,7 @@ export class Step {
     if (lastZxid > zxid) return "ahead";
     if (!resumes && known !== undefined) return "taken";
     if (resumes && !sameData(known?.password ?? null, password)) return "expired";
+    const timeoutMs = known?.timeoutMs ?? negotiatedMs;
     const session = { password, timeoutMs, origin, attachment: index, heardIndex: index, sequence: 0 };
     this.after = {
       ...this.after,

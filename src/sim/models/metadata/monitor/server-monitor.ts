@@ -353,9 +353,7 @@ export class ServerMonitor implements ServerView {
     this.deferred.delete(number);
     this.lastNumber = Math.max(this.lastNumber, number);
     if (entry === undefined || entry.kind === "alive" || connection === undefined) return () => undefined;
-    const command =
-      waiting?.command ??
-      (entry.kind === "connect" ? this.connectCommand(entry, connection) : connection.proposal);
+    const command = waiting?.command ?? this.commandOf(entry, connection);
     if (waiting === undefined) connection.proposal = undefined;
     if (command === undefined) {
       connection.fail(
@@ -373,6 +371,15 @@ export class ServerMonitor implements ServerView {
       connection.mayClose = true;
       if (this.requesters.delete(command)) connection.model.mustClose = "one of its entries may be lost";
     };
+  }
+
+  private commandOf(entry: MetadataEntry, connection: MetadataConnectionMonitor): ModelCommand | undefined {
+    if (entry.kind === "connect") return this.connectCommand(entry, connection);
+    const { phase, handshake } = connection.model;
+    // A server syncs before it resumes a session that it does not know.
+    if (entry.kind === "sync" && phase === "connecting" && handshake?.resumes === true)
+      return this.state.sessions.has(handshake.session) ? undefined : { kind: "sync" };
+    return connection.proposal;
   }
 
   private connectCommand(
