@@ -191,7 +191,9 @@ export class SessionTracker {
   silent({ session, ageMs }: Silence, tag: Tag): void {
     const activity = this.activityOf(session);
     if (activity === undefined || !this.isFromCurrentServer(session, tag)) return;
-    if (tag.number >= activity.heartbeatNumber) activity.reportedUntil = this.now - ageMs * millisecond;
+    if (tag.number < activity.heartbeatNumber) return;
+    // The age omits the report's time in transit, so a late report would otherwise postpone the expiry.
+    activity.reportedUntil = Math.min(activity.reportedUntil, this.now - ageMs * millisecond);
   }
 
   private isFromCurrentServer(session: bigint, { origin }: Tag): boolean {

@@ -47,6 +47,15 @@ describe("a leader that receives a report of silence", () => {
     expect(expiryTime()).to.be.within(2_000 + timeoutMs, 2_000 + timeoutMs + tickMs);
   });
 
+  it("does not postpone the expiry if the report is late", () => {
+    const { tracker, runUntil, expiryTime } = newLeader();
+    runUntil(2_000);
+    tracker.heard(session, { origin: 2, number: 1 });
+    runUntil(6_000);
+    tracker.silent({ session, ageMs: 50 }, { origin: 2, number: 2 });
+    expect(expiryTime()).to.be.within(2_000 + timeoutMs, 2_000 + reportDelayMs + timeoutMs + tickMs);
+  });
+
   it("counts from its own response, if that was later", () => {
     const { tracker, runUntil, expiryTime } = newLeader();
     runUntil(3_000);
