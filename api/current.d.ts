@@ -2958,6 +2958,7 @@ declare const occasionalFaults: {
   readonly workerCrash: "a queue worker has run for a moment, and its process crashes";
   readonly proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart";
   readonly workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s";
+  readonly lateReport: "a metadata server's report about its sessions fails, and is appended up to 4 s later";
 };
 
 declare function parseDlsn(text: string): Dlsn;

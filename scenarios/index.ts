@@ -27,6 +27,7 @@ import { idle } from "./idle.ts";
 import { jobQueue } from "./job-queue.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
+import { leases } from "./leases.ts";
 import { ledger } from "./ledger.ts";
 import { ledgerCorruption } from "./ledger-corruption.ts";
 import { ledgerDecommission } from "./ledger-decommission.ts";
@@ -110,6 +111,7 @@ export const scenarios: readonly Scenario[] = [
   metadata,
   metadataObservers,
   locks,
+  leases,
   growAndMove,
   growAndMoveLog,
   brokerRelocation,

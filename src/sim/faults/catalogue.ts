@@ -124,6 +124,7 @@ const occasionalFaults = {
   workerCrash: "a queue worker has run for a moment, and its process crashes",
   proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart",
   workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s",
+  lateReport: "a metadata server's report about its sessions fails, and is appended up to 4 s later",
 } as const;
 
 export type PeriodicFault = keyof typeof periodicFaults;

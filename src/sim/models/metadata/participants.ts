@@ -1,6 +1,10 @@
+import type { NodeId } from "../../../core/base/brand.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../../core/base/units.ts";
+import type { Clock } from "../../../core/io/clock.ts";
 import type { AuthenticationPolicy } from "../../../core/metadata/authentication.ts";
 import { nonceBytes } from "../../../core/metadata/digest-md5.ts";
+import type { MetadataLimits } from "../../../core/metadata/limits.ts";
+import type { MetadataLog } from "../../../core/metadata/server.ts";
 import { Dice } from "../../engine/dice.ts";
 import type { ClientHost, CreateNode } from "../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
@@ -45,10 +49,34 @@ const foreignEntries = [
   [0x5a, 0x4b, 2, 0],
 ];
 
-/** Metadata servers under clients that use the whole ZooKeeper API. Every server is compared with one model. */
-export const metadataClients: CreateService = (world): SimService => {
+interface SessionUser {
+  readonly name: string;
+  readonly hasEnded: boolean;
+  start(): void;
+  end(): void;
+  expiryCheckIn?(span: Micros): void;
+}
+
+/** Takes the place of the clients that use the whole API, and of the limits that they are meant to reach. */
+export interface MetadataWorkload {
+  readonly limits: MetadataLimits;
+  /** The default number of clients. */
+  readonly clients: number;
+  /** Whether a healthy server must respond in bounded time. */
+  readonly hasResponseLimits: boolean;
+  createClient(shared: ClientWorld, host: ClientHost): SessionUser;
+  /** Called for each server process. */
+  injectFaults(log: MetadataLog, node: NodeId, clock: Clock): void;
+  finish(): void;
+}
+
+/** Metadata servers under clients that use the whole ZooKeeper API. */
+export const metadataClients: CreateService = (world) => monitoredServers(world);
+
+/** Metadata servers and their clients. Every server is compared with one model. */
+export function monitoredServers(world: ServiceWorld, workload?: MetadataWorkload): SimService {
   const dice = new Dice((key) => world.draw("metadata/settings", key));
-  const limits = drawLimits(dice);
+  const limits = workload?.limits ?? drawLimits(dice);
   const hasLargeZnodes = dice.oneIn(6) || world.hasLargeState;
   const disabledWord = dice.pick([...statusWords, "", "", "", ""]);
   const words = new Set(statusWords.filter((word) => word !== disabledWord));
@@ -83,7 +111,9 @@ export const metadataClients: CreateService = (world): SimService => {
     profiles.set(world.world.network.hostOf(host.process), { ...administrator, ...profile });
     return host;
   };
-  const participants = Array.from({ length: world.clients || temperaments.length }, (_, at) => {
+  const length = world.clients || (workload?.clients ?? temperaments.length);
+  const participants = Array.from({ length }, (_, at): SessionUser => {
+    if (workload !== undefined) return workload.createClient(shared, client({ subject: subjects[0] }));
     const temperament = temperaments[at % temperaments.length] ?? "busy";
     const subject = at % 3 === 0 ? undefined : dice.pick(subjects);
     const host = client({ access: at === 7 ? "read" : at === 3 ? "append" : "admin", subject });
@@ -101,13 +131,18 @@ export const metadataClients: CreateService = (world): SimService => {
     client({ subject: subjects[0] }),
     client({ sendsOversized: true, subject: subjects[0] }),
   );
-  const clients = [...participants, prober, new StrayLogClient(world.client(), peers, fail)];
+  const clients =
+    workload === undefined
+      ? [...participants, prober, new StrayLogClient(world.client(), peers, fail)]
+      : participants;
   const crashes = new ServiceFault(world, "crashDuringRestore", () => isFinishing);
   const cues: Cues = {
     expiryCheckIn: (span) => {
-      for (const one of participants) one.expiryCheckIn(span);
+      for (const one of participants) one.expiryCheckIn?.(span);
     },
-    recovering: (serverId) => prober.askStatus(servers[serverId - 1] ?? ""),
+    recovering: (serverId) => {
+      if (workload === undefined) prober.askStatus(servers[serverId - 1] ?? "");
+    },
     restoring: (node) => {
       if (!crashes.strikes()) return;
       world.at(world.now(), () => world.restart(node, dice.oneIn(2) ? "kill" : "power"));
@@ -169,7 +204,10 @@ export const metadataClients: CreateService = (world): SimService => {
         events: ports.events,
         extendedTypes: hasTtl,
         about: new Map([["zookeeper.version", serverVersion]]),
-        wrapLog: (log) => monitor.wrapLog(log),
+        wrapLog: (log) => {
+          workload?.injectFaults(log, node, ports.clock);
+          return monitor.wrapLog(log);
+        },
         wrapRoster: (roster) => monitor.observeRoster(roster),
         onRefused: ({ host }) => monitor.refusedAt.set(host, now()),
       },
@@ -203,10 +241,11 @@ export const metadataClients: CreateService = (world): SimService => {
     },
     start: () => {
       for (const one of clients) one.start();
-      repeat(world, () => progress.check());
+      repeat(world, () => progress.check({ hasResponseLimits: workload?.hasResponseLimits ?? true }));
     },
     finish: () => {
       isFinishing = true;
+      workload?.finish();
       for (const one of clients) one.end();
     },
     waitingFor: () => {
@@ -224,7 +263,7 @@ export const metadataClients: CreateService = (world): SimService => {
       for (const monitor of monitors.values()) monitor.compare();
     },
   };
-};
+}
 
 const administrator: ClientProfile = { access: "admin", sendsOversized: false };
 

@@ -38,12 +38,12 @@ export class ProgressChecker implements Checker {
     else if (event.fault === "free-disk") this.diskTroubleUntil.set(event.node, at + 2 * second);
   }
 
-  check(): void {
+  check({ hasResponseLimits }: { readonly hasResponseLimits: boolean }): void {
     const now = this.world.now();
     for (const server of this.servers.values()) {
       const healthyFor = now - this.healthySince(server);
       if (healthyFor <= 0) continue;
-      this.checkResponses(server, healthyFor);
+      if (hasResponseLimits) this.checkResponses(server, healthyFor);
       if (server.leader === server.node) this.checkExpiry(server, healthyFor);
     }
   }
