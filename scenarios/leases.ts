@@ -9,7 +9,7 @@ import { mildFaults } from "./support/service-scenario.ts";
  */
 export const leases: Scenario = {
   name: "leases",
-  summary: "sessions move and fall silent while reports about them are late",
+  summary: "sessions move and fall silent, and their reports are late",
   nodes: [],
   roles: { server: 3 },
   rolesMin: { server: 2 },
