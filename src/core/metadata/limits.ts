@@ -14,6 +14,8 @@ export const requestBytesCeiling: number = entryBodyBytesMax - 128 * kibibyte;
 export interface MetadataLimits {
   /** ZooKeeper's unit of time. A session expires at the first tick after its timeout. */
   readonly tick: Micros;
+  /** What servers assume about each other's ticks. It must be the same on all of them, so it cannot be configured. */
+  readonly commonTick: Micros;
   readonly sessionTimeoutMin: Micros;
   readonly sessionTimeoutMax: Micros;
   /** A server that has had no leader for this long disconnects its clients. */
@@ -57,6 +59,7 @@ export interface MetadataLimits {
 
 export const defaultMetadataLimits: MetadataLimits = {
   tick: 2 * second,
+  commonTick: 2 * second,
   sessionTimeoutMin: 4 * second,
   sessionTimeoutMax: 40 * second,
   leaderlessMax: 10 * second,

@@ -5,6 +5,7 @@ import type { ZooKeeperConnection } from "./connection.ts";
 import { sessionEvent } from "./events.ts";
 import type { MetadataLimits } from "./limits.ts";
 import { type AliveEntry, type ConnectEntry, encodeEntry, type Silence, type Tag } from "./log-entry.ts";
+import { reportDelayGranted, reportDelayReliedOn } from "./report-delay.ts";
 import type { MetadataLog } from "./server.ts";
 import type { MetadataState } from "./state.ts";
 import { planSweep } from "./sweep.ts";
@@ -46,7 +47,7 @@ interface Activity {
  * clients that only read or ping, their server periodically writes one entry that covers all of them.
  *
  * A client relies on its session for one timeout after the last response that it received. So the leader
- * gives clients of other servers an extra `reportDelayMax`, and their server responds only while their last
+ * gives clients of other servers an extra report delay, and their server responds only while their last
  * heartbeat in the log is no older than that. A new leader gives every session the same extra time, so a leader
  * responds only while its last confirmation by a majority is no older than that either.
  */
@@ -92,12 +93,7 @@ export class SessionTracker {
   hasLease({ attachment, leaseConfirmedAt }: ZooKeeperConnection): boolean {
     if (attachment === undefined) return true;
     const confirmedAt = Math.max(leaseConfirmedAt, this.options.log.confirmedAt);
-    return this.now <= confirmedAt + this.reportDelayMax(attachment.timeoutMs);
-  }
-
-  /** Idle clients ping after a third of their timeout. */
-  private reportDelayMax(timeoutMs: number): Micros {
-    return Math.ceil((timeoutMs * millisecond) / 3) + this.options.limits.tick;
+    return this.now <= confirmedAt + reportDelayReliedOn(this.options.limits, attachment.timeoutMs);
   }
 
   /** Called four times per tick, because a late report could expire a session with the minimum timeout. */
@@ -144,7 +140,8 @@ export class SessionTracker {
   }
 
   private leaseEnd(session: bigint, confirmedAt: Micros): Micros {
-    return confirmedAt + this.reportDelayMax(this.options.state.sessions.get(session)?.timeoutMs ?? 0);
+    const { limits, state } = this.options;
+    return confirmedAt + reportDelayGranted(limits, state.sessions.get(session)?.timeoutMs ?? 0);
   }
 
   /** The latest time at which any server may have answered the client. Its timeout counts from then. */

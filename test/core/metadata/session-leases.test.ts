@@ -60,6 +60,28 @@ describe("a session lasts for its timeout after the last response", () => {
     expectExpiryAfter(ensemble, 4_500);
   });
 
+  for (const [leaderTickMs, followerTickMs] of [
+    [2_000, 5_000],
+    [200, 2_000],
+    [200, 5_000],
+  ])
+    it(`if its server is cut off, and has a tick of ${followerTickMs} ms under a leader with ${leaderTickMs} ms`, () => {
+      const ensemble = new ScriptedEnsemble(2, [leaderTickMs, followerTickMs]);
+      const [, follower] = ensemble.members;
+      const client = ensemble.connect(follower);
+      ensemble.runUntil(100);
+      client.session();
+      ensemble.cutOff(follower);
+      let answeredAtMs = 0;
+      for (let isAnswered = true; isAnswered; ensemble.runUntil(ensemble.nowMs + 100)) {
+        client.ping();
+        isAnswered = client.waiting > 0;
+        if (isAnswered && client.reply().err === 0) answeredAtMs = ensemble.nowMs;
+      }
+      expect(answeredAtMs).to.be.above(timeoutMs / 3);
+      expectExpiryAfter(ensemble, answeredAtMs);
+    });
+
   it("if an abandoned resume reaches the leader together with a request", () => {
     const ensemble = new ScriptedEnsemble(2);
     const [leader, follower] = ensemble.members;

@@ -21,7 +21,12 @@ function newLeader() {
     state: { index: 1, sessions: new Map([[session, { id: session, timeoutMs, origin: 2 }]]) },
     log: { hasLeader: true, leads: true, term: 1, propose },
     clock: { monotonic: () => nowMs * millisecond },
-    limits: { ...defaultMetadataLimits, tick: tickMs * millisecond, sweepInterval: Number.POSITIVE_INFINITY },
+    limits: {
+      ...defaultMetadataLimits,
+      tick: tickMs * millisecond,
+      commonTick: tickMs * millisecond,
+      sweepInterval: Number.POSITIVE_INFINITY,
+    },
     connections: new Map(),
     tag: () => ({ origin: 1, number: 1 }),
   });

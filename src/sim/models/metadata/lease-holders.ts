@@ -1,30 +1,37 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import { defaultMetadataLimits } from "../../../core/metadata/limits.ts";
 import { decodeEntry } from "../../../core/metadata/log-entry.ts";
 import type { MetadataLog } from "../../../core/metadata/server.ts";
+import { Dice } from "../../engine/dice.ts";
 import { inject } from "../../engine/hook.ts";
 import type { CreateService } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
 import { LeaseHolder } from "./clients/lease-holder.ts";
 import { monitoredServers } from "./participants.ts";
 
+/** A session expires up to a tick late, which hides as much of an error. */
+const tick: Micros = 200 * millisecond;
+const longTick: Micros = 700 * millisecond;
+
 /** Metadata servers under clients that rely on their sessions, while the servers' reports about them are reordered. */
 export const leaseHolders: CreateService = (world) => {
   let isFinished = false;
   const lateReports = new ServiceFault(world, "lateReport", () => isFinished);
+  const hasUnequalTicks = new Dice((key) => world.draw("metadata/ticks", key)).oneIn(4);
   return monitoredServers(world, {
     limits: {
       ...defaultMetadataLimits,
-      // A session expires up to a tick late, which hides as much of an error.
-      tick: 200 * millisecond,
+      tick,
+      commonTick: tick,
       sessionTimeoutMin: 1_500 * millisecond,
       sessionTimeoutMax: 3 * second,
       leaderlessMax: 4 * second,
     },
+    tickOf: (serverId) => (hasUnequalTicks && serverId === 1 ? longTick : tick),
     clients: 16,
-    // A failed report holds responses back, and a large write delays the log client's search for a new leader.
+    // A failed report holds responses back, although the server looks healthy.
     hasResponseLimits: false,
     createClient: (shared, host) => new LeaseHolder(shared, host),
     injectFaults: (log, node, clock) => delayReports(lateReports, log, node, clock),

@@ -60,6 +60,8 @@ interface SessionUser {
 /** Takes the place of the clients that use the whole API, and of the limits that they are meant to reach. */
 export interface MetadataWorkload {
   readonly limits: MetadataLimits;
+  /** Overrides the tick in `limits`. */
+  tickOf(serverId: number): Micros;
   /** The default number of clients. */
   readonly clients: number;
   /** Whether a healthy server must respond in bounded time. */
@@ -77,6 +79,10 @@ export const metadataClients: CreateService = (world) => monitoredServers(world)
 export function monitoredServers(world: ServiceWorld, workload?: MetadataWorkload): SimService {
   const dice = new Dice((key) => world.draw("metadata/settings", key));
   const limits = workload?.limits ?? drawLimits(dice);
+  const limitsOf = (serverId: number): MetadataLimits => ({
+    ...limits,
+    tick: workload?.tickOf(serverId) ?? limits.tick,
+  });
   const hasLargeZnodes = dice.oneIn(6) || world.hasLargeState;
   const disabledWord = dice.pick([...statusWords, "", "", "", ""]);
   const words = new Set(statusWords.filter((word) => word !== disabledWord));
@@ -178,7 +184,7 @@ export function monitoredServers(world: ServiceWorld, workload?: MetadataWorkloa
       observers: new Set(observers.map((one) => one.node)),
       wasParticipant: (member) => roleChanges.wasParticipant(member),
       clock: ports.clock,
-      limits,
+      limits: limitsOf(serverId),
       hasTtl,
       words,
       history,
@@ -196,7 +202,7 @@ export function monitoredServers(world: ServiceWorld, workload?: MetadataWorkloa
       { ...ports, wire: monitor.wrapWire(ports.wire) },
       (state) => monitor.wrapState(state),
       {
-        limits,
+        limits: limitsOf(serverId),
         words,
         superDigest,
         authentication,

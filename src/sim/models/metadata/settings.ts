@@ -10,9 +10,11 @@ export function drawLimits(dice: Dice): MetadataLimits {
     high: number,
     oneIn = 3,
   ): Partial<MetadataLimits> => (dice.oneIn(oneIn) ? { [key]: dice.between(low, high) } : {});
+  const tick = dice.pick([200, 300, 500]) * millisecond;
   return {
     ...defaultMetadataLimits,
-    tick: dice.pick([200, 300, 500]) * millisecond,
+    tick,
+    commonTick: tick,
     sessionTimeoutMin: 1_500 * millisecond,
     sessionTimeoutMax: 3 * second,
     leaderlessMax: dice.pick([2, 4, 6]) * second,

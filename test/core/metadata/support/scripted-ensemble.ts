@@ -23,8 +23,10 @@ export class ScriptedEnsemble {
   /** The number of entries of earlier terms. */
   termStart = 0;
 
-  constructor(size) {
-    this.members = Array.from({ length: size }, () => ({
+  /** @param ticksMs by member; the default tick if absent. */
+  constructor(size, ticksMs = []) {
+    this.members = Array.from({ length: size }, (_, at) => ({
+      tick: (ticksMs[at] ?? 2_000) * millisecond,
       state: new MetadataState(),
       appliedCount: 0,
       isApplying: true,
@@ -40,7 +42,10 @@ export class ScriptedEnsemble {
 
   start(member) {
     const log = { state: () => member.state, of: () => this.logOf(member) };
-    member.server = serverOn(log, this.clock, { serverId: this.members.indexOf(member) + 1 }).server;
+    member.server = serverOn(log, this.clock, {
+      serverId: this.members.indexOf(member) + 1,
+      tick: member.tick,
+    }).server;
   }
 
   /** The new process has the member's state, as if from a snapshot. */

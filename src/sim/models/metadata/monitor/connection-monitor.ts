@@ -238,7 +238,7 @@ export class MetadataConnectionMonitor {
     const session = server.state.sessions.get(this.model.session);
     // A response that has waited for the socket was released earlier.
     if (session === undefined || this.readyAt === server.now()) return;
-    const allowance = Math.ceil((session.timeoutMs * millisecond) / 3) + server.limits.tick;
+    const allowance = Math.ceil((session.timeoutMs * millisecond) / 3) + server.limits.commonTick;
     const confirmedAt = server.group()?.confirmedAt ?? Number.NEGATIVE_INFINITY;
     if (server.leads() && server.clock.monotonic() <= confirmedAt + allowance) return;
     const age = server.now() - (server.history.appliedAt.get(session.heardIndex) ?? 0);
