@@ -1,4 +1,6 @@
+import { runSteps, type Task } from "../../../../core/base/task.ts";
 import { kibibyte, type Micros, millisecond } from "../../../../core/base/units.ts";
+import { pause } from "../../../../core/io/pause.ts";
 import { Dice } from "../../../engine/dice.ts";
 import type { ClientHost } from "../../../engine/scenario.ts";
 import { type ClientWorld, type Credentials, connectFrame, noSession, SessionLink } from "./link.ts";
@@ -7,9 +9,6 @@ import { type ClientWorld, type Credentials, connectFrame, noSession, SessionLin
 const largeData = new Uint8Array(64 * kibibyte);
 const timeoutsMs = [1_500, 3_000, 3_000];
 const poll: Micros = 50 * millisecond;
-
-/** Yields the time to wait before its next step. */
-type Script = Generator<Micros, void>;
 
 /**
  * A client that only collects leases, which its links record. It often abandons a session, because a resume would
@@ -35,7 +34,7 @@ export class LeaseHolder {
   }
 
   start(): void {
-    this.resume(this.live());
+    runSteps(this.live());
   }
 
   /** Closes a session, which shows that writes commit again, and then stops. */
@@ -43,31 +42,26 @@ export class LeaseHolder {
     this.isEnding = true;
   }
 
-  private resume(script: Script): void {
-    const { clock } = this.host;
-    const { done, value } = script.next();
-    if (!done) clock.at(clock.monotonic() + value, () => this.resume(script));
-  }
-
-  private *live(): Script {
+  private *live(): Task<void> {
     const { dice } = this;
     while (!this.hasEnded) {
       const link = this.open();
-      for (let polls = 0; polls < 30 && link.session === 0n && this.links.has(link); polls++) yield poll;
+      for (let polls = 0; polls < 30 && link.session === 0n && this.links.has(link); polls++)
+        yield* pause(this.host.clock, poll);
       if (link.session !== 0n) yield* this.isEnding ? this.close(link) : this.use(link);
       this.disconnect(link);
       if (dice.oneIn(2)) this.session = noSession;
-      yield dice.below(200 * millisecond);
+      yield* pause(this.host.clock, dice.below(200 * millisecond));
     }
   }
 
-  private *close(link: SessionLink): Script {
+  private *close(link: SessionLink): Task<void> {
     link.send({ op: "closeSession" });
     yield* this.awaitResponses(link);
     this.hasEnded = link.inFlight === 0;
   }
 
-  private *use(link: SessionLink): Script {
+  private *use(link: SessionLink): Task<void> {
     const { dice } = this;
     do {
       yield* dice.weighted([
@@ -79,28 +73,28 @@ export class LeaseHolder {
     } while (this.links.has(link) && link.inFlight === 0 && !this.isEnding && dice.oneIn(2));
   }
 
-  private *ping(link: SessionLink, count = this.dice.between(1, 5)): Script {
+  private *ping(link: SessionLink, count = this.dice.between(1, 5)): Task<void> {
     for (let left = count; left > 0 && this.links.has(link); left--) {
-      yield this.dice.below(this.timeout / 4);
+      yield* pause(this.host.clock, this.dice.below(this.timeout / 4));
       link.send({ op: "ping" });
     }
     yield* this.awaitResponses(link);
   }
 
   /** Its server reports a silence of half the timeout. */
-  private *returnFromSilence(link: SessionLink): Script {
-    yield this.dice.between(0.5 * this.timeout, 0.7 * this.timeout);
+  private *returnFromSilence(link: SessionLink): Task<void> {
+    yield* pause(this.host.clock, this.dice.between(0.5 * this.timeout, 0.7 * this.timeout));
     yield* this.ping(link);
   }
 
   /** Once its server stalls, it fills the window of admission, so that its last write waits while it is silent. */
-  private *write(link: SessionLink): Script {
+  private *write(link: SessionLink): Task<void> {
     // They fail, so the state stays small.
     const send = (data: Uint8Array | null): void =>
       link.send({ op: "setData", path: "/absent", data, version: -1 });
     for (let left = 4; left > 0 && link.inFlight === 0 && this.links.has(link); left--) {
       send(null);
-      yield 300 * millisecond;
+      yield* pause(this.host.clock, 300 * millisecond);
     }
     if (link.inFlight === 0) return;
     send(largeData);
@@ -110,20 +104,21 @@ export class LeaseHolder {
   }
 
   /** To the servers, this is an earlier attempt to reconnect that arrives late. */
-  private *abandonResume(link: SessionLink): Script {
+  private *abandonResume(link: SessionLink): Task<void> {
     const abandoned = this.open();
-    yield this.dice.below(50 * millisecond);
+    yield* pause(this.host.clock, this.dice.below(50 * millisecond));
     this.disconnect(abandoned);
     // The first connection stays open only if its server has not applied the resume.
     for (let left = 6; left > 0 && this.links.has(link); left--) {
       link.send({ op: "ping" });
-      yield 200 * millisecond;
+      yield* pause(this.host.clock, 200 * millisecond);
     }
   }
 
-  private *awaitResponses(link: SessionLink): Script {
+  private *awaitResponses(link: SessionLink): Task<void> {
     const deadline = this.world.now() + 1.5 * this.timeout;
-    while (link.inFlight > 0 && this.links.has(link) && this.world.now() < deadline) yield poll;
+    while (link.inFlight > 0 && this.links.has(link) && this.world.now() < deadline)
+      yield* pause(this.host.clock, poll);
   }
 
   private open(): SessionLink {
