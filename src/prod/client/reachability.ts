@@ -78,13 +78,17 @@ export class Reachability {
 
   /**
    * Sets the cause of a `timeout` from the state of all nodes: `no-quorum` if a majority does not respond,
-   * `unavailable` only if no node does. Returns other errors unchanged.
+   * `unavailable` only if no node does. Does the same for a timeout that caused an `outcome-unknown`, and returns
+   * other errors unchanged.
    * @param since when the call began.
    * @param node the target of a call that only this node can serve.
    */
   explain(error: LogError, since: Micros, node?: string): LogError {
-    if (error.code === "outcome-unknown" && isUnexplainedTimeout(error.cause))
-      return new LogError(error.code, this.withAwaited(error, since, node), { cause: error.cause });
+    if (error.code === "outcome-unknown" && isTimeout(error.cause)) {
+      const timeout = this.explain(error.cause, since, node);
+      const message = error.message.replace(error.cause.message, () => timeout.message);
+      return new LogError(error.code, message, { cause: timeout });
+    }
     if (error.code !== "timeout") return error;
     const peers = this.peersOf();
     const targetPeer = peers.find((peer) => peer.node === node);
@@ -119,6 +123,6 @@ export class Reachability {
   }
 }
 
-function isUnexplainedTimeout(error: unknown): boolean {
-  return error instanceof LogError && error.code === "timeout" && error.cause === undefined;
+function isTimeout(error: unknown): error is LogError {
+  return error instanceof LogError && error.code === "timeout";
 }

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
+import { unknownOutcome } from "#core/client/appender";
 import type { ConnectionEvents } from "#core/io/network";
 import { Reachability } from "#prod/client/reachability";
 
@@ -52,6 +53,29 @@ describe("a client's view of node reachability", () => {
       "a majority of the 3 nodes is not responding (n0 responded, n1, n2 did not)",
     );
     expect(reach.anyHeard).to.equal(true);
+  });
+
+  it("also reports no quorum for a call whose outcome is unknown, which stays unknown", () => {
+    answers(0);
+    refuse(1, 2);
+    for (const timeout of [late, new LogError("timeout", "no answer in time")]) {
+      const error = reach.explain(unknownOutcome(timeout.message, timeout), 50);
+      expect(error).to.include({
+        code: "outcome-unknown",
+        retry: "unknown",
+        message:
+          "the append may or may not be in the log: timed out: a majority of the 3 nodes is not responding (n0 responded, n1, n2 did not)",
+      });
+      expect([causeOf(error), causeOf(error.cause as LogError)]).to.deep.equal(["timeout", "no-quorum"]);
+    }
+  });
+
+  it("names the nodes that a call with an unknown outcome was waiting for", () => {
+    answers(0, 1);
+    const timeout = new LogError("timeout", "no answer in time");
+    expect(reach.explain(unknownOutcome(timeout.message, timeout), 50).message).to.equal(
+      "the append may or may not be in the log: no answer in time from the log at host:2",
+    );
   });
 
   it("does not blame a dead minority", () => {
