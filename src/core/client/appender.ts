@@ -1,6 +1,6 @@
 import { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
-import { type Micros, mebibyte } from "../base/units.ts";
+import { type Micros, mebibyte, millisecond } from "../base/units.ts";
 import { type ClientResponse, errorOf, type Fault, type ServerLimits } from "../commitlog/protocol.ts";
 import { Backoff } from "../io/backoff.ts";
 import { DelayWindow, requestOverheadBytes } from "../io/delay-window.ts";
@@ -35,6 +35,10 @@ const searchPausePerCall: Micros = 0.5;
  */
 const immediateRedirectsMax = 2;
 
+/** The end of a call's timeout that is reserved for the response to its last retry: a share, up to a limit. */
+const responseReserveShare = 0.1;
+const responseReserveMax: Micros = 250 * millisecond;
+
 /**
  * The append pipeline. Calls are queued in order, batched into frames and pipelined to the leader. Unanswered
  * calls are resent with the same sequences, which the session makes idempotent. A window limits the frames in flight, so
@@ -56,6 +60,8 @@ export class Appender {
   private cursor = 0;
   private retryAt: Micros = 0;
   private redirects = 0;
+  /** A refusal has caused a backoff, and nothing has succeeded since. */
+  private isRefused = false;
   /** A lower bound of the earliest deadline of a live call. */
   private earliest: Micros = Number.POSITIVE_INFINITY;
   /** A call was rejected because the queue was full, and no `drained` has been emitted since. */
@@ -122,6 +128,11 @@ export class Appender {
       this.openSession(link, turn);
       return;
     }
+    const postponedUntil = this.isRefused ? this.deadlineOfLateCalls(turn.now) : undefined;
+    if (postponedUntil !== undefined) {
+      this.retryAt = postponedUntil;
+      return;
+    }
     while (this.window.hasRoom) {
       const frame = this.nextFrame(link.limits, turn);
       if (frame === undefined) return;
@@ -135,6 +146,23 @@ export class Appender {
       const { session, firstSequence } = frame;
       link.request({ type: "append", session, firstSequence, bodies }, frame, turn);
     }
+  }
+
+  /**
+   * A retry that is unanswered at a call's deadline turns a refusal into an unknown outcome, so calls that are
+   * about to time out are not retried. That applies to all waiting calls or to none, so that none overtakes another.
+   * @returns the last deadline of the waiting calls; undefined if one of them needs the retry.
+   */
+  private deadlineOfLateCalls(now: Micros): Micros | undefined {
+    let lastDeadline: Micros | undefined;
+    for (let position = this.queue.end - 1; position >= Math.max(this.cursor, this.queue.head); position--) {
+      const { state, queuedAt, deadline, uncertain } = this.queue.at(position);
+      if (state !== "live") continue;
+      const reserve = Math.min((deadline - queuedAt) * responseReserveShare, responseReserveMax);
+      if (uncertain || deadline - now > reserve) return undefined;
+      lastDeadline = Math.max(lastDeadline ?? deadline, deadline);
+    }
+    return lastDeadline;
   }
 
   private openSession(link: NodeLink, turn: Turn): void {
@@ -330,11 +358,13 @@ export class Appender {
       this.redirects += 1;
       return;
     }
+    this.isRefused = true;
     this.retryAt = turn.now + this.backoff.next();
   }
 
   private onSuccess(): void {
     this.redirects = 0;
+    this.isRefused = false;
     this.backoff.reset();
     this.router.clearLastError();
   }
