@@ -62,6 +62,8 @@ export class Appender {
   private redirects = 0;
   /** A refusal has caused a backoff, and nothing has succeeded since. */
   private isRefused = false;
+  /** `retryAt` is the deadline of calls that are too late for a retry, not the end of a backoff. */
+  private isPostponed = false;
   /** A lower bound of the earliest deadline of a live call. */
   private earliest: Micros = Number.POSITIVE_INFINITY;
   /** A call was rejected because the queue was full, and no `drained` has been emitted since. */
@@ -117,11 +119,13 @@ export class Appender {
       state: "live",
     });
     this.earliest = Math.min(this.earliest, deadline);
+    if (this.isPostponed) this.retryAt = 0;
   }
 
   pump(turn: Turn): void {
     if (!this.waiting(turn.now)) return;
     this.retryAt = 0;
+    this.isPostponed = false;
     const link = this.router.leaderLink(turn);
     if (link === undefined) return;
     if (this.config.sessions && !this.binding.ready()) {
@@ -131,6 +135,7 @@ export class Appender {
     const postponedUntil = this.isRefused ? this.deadlineOfLateCalls(turn.now) : undefined;
     if (postponedUntil !== undefined) {
       this.retryAt = postponedUntil;
+      this.isPostponed = true;
       return;
     }
     while (this.window.hasRoom) {
@@ -359,6 +364,7 @@ export class Appender {
       return;
     }
     this.isRefused = true;
+    this.isPostponed = false;
     this.retryAt = turn.now + this.backoff.next();
   }
 

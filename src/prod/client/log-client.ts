@@ -175,8 +175,11 @@ export class LogClient {
     return this.call(options, (done, started) => {
       const bodies = bodiesOf();
       const timeout = this.micros(options);
-      const onResult: Done<AppendResult> = (error, result) =>
-        done(error, error === undefined ? pick(result) : (undefined as T));
+      const onResult: Done<AppendResult> = (error, result) => {
+        if (error !== undefined) return done(error, undefined as T);
+        this.reachability.noteCommit();
+        done(undefined, pick(result));
+      };
       started(this.client.append(bodies, { timeout }, onResult));
     });
   }

@@ -7,8 +7,8 @@ import type { Address, Connection, ConnectionEvents, Network } from "../../core/
 interface NodeContact {
   /** When the last frame arrived from the node; -1 for never. */
   heardAt: Micros;
-  /** Its last connection closed, and nothing has arrived since. */
-  disconnected: boolean;
+  /** When its last connection closed; -1 if none has, or if something has arrived since. */
+  disconnectedAt: Micros;
 }
 
 /**
@@ -21,6 +21,8 @@ export class Reachability {
   private readonly peersOf: () => readonly ClientPeer[];
   private readonly clock: Pick<Clock, "monotonic">;
   private readonly seen = new Map<Address, NodeContact>();
+  /** When an append last succeeded. A node that disconnected earlier may have returned without the client noticing. */
+  private committedAt: Micros = 0;
 
   constructor(peersOf: () => readonly ClientPeer[], clock: Pick<Clock, "monotonic">) {
     this.peersOf = peersOf;
@@ -46,11 +48,11 @@ export class Reachability {
       drained: () => events.drained(),
       frame: (bytes) => {
         seen.heardAt = this.clock.monotonic();
-        seen.disconnected = false;
+        seen.disconnectedAt = -1;
         events.frame(bytes);
       },
       closed: (reason) => {
-        seen.disconnected = true;
+        seen.disconnectedAt = this.clock.monotonic();
         events.closed(reason);
       },
     });
@@ -59,16 +61,21 @@ export class Reachability {
       queuedBytes: () => connection.queuedBytes(),
       close: () => {
         // The client closes connections to unresponsive nodes.
-        seen.disconnected = true;
+        seen.disconnectedAt = this.clock.monotonic();
         connection.close();
       },
     };
   }
 
   private of(address: Address): NodeContact {
-    const seen = this.seen.get(address) ?? { heardAt: -1, disconnected: false };
+    const seen = this.seen.get(address) ?? { heardAt: -1, disconnectedAt: -1 };
     this.seen.set(address, seen);
     return seen;
+  }
+
+  /** Records that an append has succeeded, which proves that a majority is running. */
+  noteCommit(): void {
+    this.committedAt = this.clock.monotonic();
   }
 
   /** Whether any node has ever responded. Until then, no request has been sent. */
@@ -95,13 +102,15 @@ export class Reachability {
     if (
       targetPeer !== undefined &&
       this.of(targetPeer.address).heardAt < since &&
-      this.of(targetPeer.address).disconnected
+      this.of(targetPeer.address).disconnectedAt >= 0
     )
       return error;
     const names = (test: (seen: NodeContact) => boolean): string[] =>
       peers.filter(({ address }) => test(this.of(address))).map(({ node, address }) => node || address);
     const answered = names(({ heardAt }) => heardAt >= since);
-    const silent = names(({ heardAt, disconnected }) => disconnected && heardAt < since);
+    const silentAfter = (time: Micros): string[] =>
+      names(({ heardAt, disconnectedAt }) => disconnectedAt >= time && heardAt < since);
+    const silent = silentAfter(this.committedAt);
     const { length } = peers;
     if (answered.length > 0 && (length - silent.length) * 2 <= length) {
       const who = `${answered.join(", ")} responded, ${silent.join(", ")} did not`;
@@ -111,7 +120,9 @@ export class Reachability {
     const { cause } = error;
     if (cause === undefined) return new LogError("timeout", this.withAwaited(error, since, node));
     const blamesUnavailable = cause instanceof LogError && cause.code === "unavailable";
-    return blamesUnavailable && silent.length < length ? new LogError("timeout", error.message) : error;
+    return blamesUnavailable && silentAfter(0).length < length
+      ? new LogError("timeout", error.message)
+      : error;
   }
 
   /** Adds the nodes that have not responded during the call; or all, if they have. */

@@ -62,12 +62,12 @@ describe("the last retry of a refused append", () => {
     expect(codeOf(call)).to.equal("ok");
   });
 
-  it("delays an append that arrives meanwhile only until the deadline of the refused one", () => {
+  it("is sent at once if another append arrives in the reserved time", () => {
     const harness = refusingLeader({ code: "disk-full", until: timeout - 200 * millisecond });
     const refused = harness.append("refused", timeout);
     harness.run(timeout - 100 * millisecond);
-    const next = harness.append("next", timeout);
-    harness.run(105 * millisecond);
-    expect([refused, next].map(codeOf)).to.deep.equal(["disk-full", "ok"]);
+    const next = harness.append("next", 50 * millisecond);
+    harness.run(5 * millisecond);
+    expect([refused, next].map(({ value }) => value?.indexes)).to.deep.equal([[11], [12]]);
   });
 });

@@ -78,6 +78,17 @@ describe("a client's view of node reachability", () => {
     );
   });
 
+  it("does not count nodes that disconnected before an append succeeded, until they fail again", () => {
+    refuse(1, 2);
+    now = 200;
+    reach.noteCommit();
+    answers(0);
+    expect(causeOf(reach.explain(late, 200))).to.equal(undefined);
+    now = 300;
+    refuse(1, 2);
+    expect(causeOf(reach.explain(late, 200))).to.equal("no-quorum");
+  });
+
   it("does not blame a dead minority", () => {
     answers(0, 1);
     refuse(2);
