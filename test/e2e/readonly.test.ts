@@ -67,7 +67,17 @@ describe("e2e: read-only nodes", function () {
 
   it("when all are read-only, one leads to serve reads, and appends fail as read-only", async () => {
     const { index } = await client.append("before");
-    await Promise.all(cluster.nodes.map(({ id }) => client.setReadOnly(id, true)));
+    // The leader goes last. Until it knows that its followers are read-only, it would try to hand over to one,
+    // and refuse appends for that reason.
+    const leader = await cluster.leader(client);
+    const followers = cluster.nodes.filter((node) => node !== leader);
+    for (const { id } of followers) await client.setReadOnly(id, true);
+    for (const { id } of followers)
+      await eventually(`the leader knows that ${id} is read-only`, async () => {
+        const refusal = await client.transfer(id).catch((error: LogError) => error.code);
+        return refusal === "read-only" ? true : undefined;
+      });
+    await client.setReadOnly(leader.id, true);
     const error = await client.append("x", { timeoutMs: 1_500 }).catch((thrown: unknown) => thrown);
     expect(error).to.be.instanceOf(LogError);
     expect([(error as LogError).code, (error as LogError).retry]).to.deep.equal(["read-only", "later"]);
