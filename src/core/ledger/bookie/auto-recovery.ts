@@ -10,10 +10,11 @@ import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { LedgerStore } from "../metadata/ledger-store.ts";
 import { resign } from "../repair/auditor.ts";
-import { findLosses } from "../repair/rejoin.ts";
+import { findEnded, findLosses } from "../repair/rejoin.ts";
 import { type RepairOptions, Replication, type ReplicationEvents } from "../repair/replication.ts";
 import type { Limbo, Loss } from "./identity/limbo.ts";
 import type { MetadataGuard } from "./identity/metadata-guard.ts";
+import { fenceAll } from "./identity/restore-survey.ts";
 import type { EntryStore } from "./store/entry-store.ts";
 import { hasLostKey } from "./store/ledger-state.ts";
 
@@ -92,6 +93,8 @@ export class AutoRecovery {
       if (this.isStopped) throw new LogError("stopping", "the bookie is stopping");
       fence(store, keys);
     });
+    const others = [...store.ledgers.keys()].filter((ledgerId) => !losses.has(ledgerId));
+    yield* fenceAll(store, yield* findEnded(this.context, this.options.id, others));
     yield* store.journal.allDurable();
     this.events.rejoined?.(losses.size);
     return losses;

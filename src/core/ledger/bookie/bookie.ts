@@ -120,11 +120,12 @@ export class Bookie {
     // If the gate refuses the request, the metadata may not be this bookie's.
     if (doubtful === undefined || gate?.refusalOf(request) !== undefined)
       return this.passGate(request, respond, reads);
-    collected?.lookUp(doubtful, (copy, refused) =>
-      refused === undefined
-        ? this.passGate(copy, respond, reads)
-        : this.refuse(copy, refused.status, respond, refused.why),
-    );
+    collected?.lookUp(doubtful, (copy, finding) => {
+      if (typeof finding === "object") return this.refuse(copy, finding.status, respond, finding.why);
+      if (finding === "needs-fence" && gate?.refusalOf(copy) === undefined)
+        this.fenceLedger(copy.ledgerId, copy.masterKey);
+      this.passGate(copy, respond, reads);
+    });
   }
 
   private passGate(request: BookieRequest, respond: Respond, reads: ScheduleRead): void {
@@ -312,19 +313,26 @@ export class Bookie {
     const { ledgerId, masterKey } = request;
     if (masterKey === undefined || masterKey.length === 0 || ledgerId < 0n)
       return this.refuse(request, "EUA", respond);
-    const ledger = this.ledgerFor(ledgerId, masterKey);
+    const ledger = this.fenceLedger(ledgerId, masterKey);
     if (ledger === undefined) return this.refuse(request, "EUA", respond);
+    // The fence must be durable before any response is sent, because recovery relies on this bookie from then
+    // on.
+    this.whenDurable(ledger.fenceIndex ?? -1, { request, respond }, () => {
+      fenced(ledger);
+    });
+  }
+
+  /** The fence is not durable yet. @returns undefined if the master key does not match. */
+  private fenceLedger(ledgerId: bigint, masterKey: Uint8Array): LedgerState | undefined {
+    const ledger = this.ledgerFor(ledgerId, masterKey);
+    if (ledger === undefined) return undefined;
     if (!ledger.fenced) {
       critical("journaling a fence", () => this.store.fence(ledger));
       this.options.events?.emit(handOverEvent("fences", ledgerId, { lastEntry: ledger.lastEntryId }));
       // Wake the long polls: a fenced writer adds no more entries.
       this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
     }
-    // The fence must be durable before any response is sent, because recovery relies on this bookie from then
-    // on.
-    this.whenDurable(ledger.fenceIndex ?? -1, { request, respond }, () => {
-      fenced(ledger);
-    });
+    return ledger;
   }
 
   private readLac(request: ReadLacRequest, respond: Respond): void {

@@ -143,7 +143,8 @@ export function* finishRejoin(
   // A salvaged bookie has a watermark of its former cookie and journal.
   const file = new WatermarkFile(disk, directory);
   yield* file.open();
-  if (file.mark !== undefined) yield* file.save({ ...file.mark, zxid, version, writtenAt, journalIndex: -1 });
+  if (file.mark !== undefined)
+    yield* file.save({ ...file.mark, zxid, version, writtenAt, journalIndex: -1, wasLost: true });
   yield* file.close();
   return { instanceId, born: createdIn };
 }

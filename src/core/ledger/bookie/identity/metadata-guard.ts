@@ -135,7 +135,9 @@ export class MetadataGuard {
     }
     this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
     this.highestChosenId = this.file.mark?.highestChosenId ?? -1n;
-    this.wasLost = this.file.mark?.wasLost ?? lastIndex >= 0;
+    // A new disk may replace one that held any earlier ledger. A decommissioned bookie leaves no cookie to show that.
+    this.wasLost =
+      this.file.mark?.wasLost ?? (lastIndex >= 0 || (yield* this.options.ledgers.hasHadLedgers()));
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
     if (this.last.state === "foreign") throw new LogError("wrong-cluster", this.last.reason);

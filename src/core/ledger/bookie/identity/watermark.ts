@@ -26,7 +26,7 @@ export interface Watermark {
   readonly highestLedgerId: bigint;
   /** The highest id above `counterIdMax` that it may have stored; -1 for none. */
   readonly highestChosenId: bigint;
-  /** The bookie once lacked its watermark, so it may have stored and collected a ledger with a higher id. */
+  /** The bookie has lost its watermark or its data, or joined a cluster with ledgers. It may have fenced a higher id. */
   readonly wasLost: boolean;
   readonly layout: string;
   /** The journal was synced up to this record, so a shorter one is an old copy. */

@@ -2,6 +2,7 @@ import { runTask, type Task } from "../../../base/task.ts";
 import { mebibyte } from "../../../base/units.ts";
 import { asFault, rethrowBug } from "../../../io/faults.ts";
 import { counterIdMax, type IdBounds } from "../../metadata/ledger-ids.ts";
+import { type BookieId, hasEndedElsewhere } from "../../metadata/ledger-metadata.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import type { AddRequest, BookieRequest, WriteLacRequest } from "../../protocol/request.ts";
 import type { Status } from "../../protocol/status.ts";
@@ -18,7 +19,11 @@ export interface Refusal {
   readonly why: string;
 }
 
+/** What a lookup has found: the request is refused, served after the ledger has been fenced, or served as usual. */
+export type Finding = Refusal | "needs-fence" | undefined;
+
 export interface CollectedLedgersOptions {
+  readonly id: BookieId;
   readonly metadata: Pick<LedgerStore, "find">;
   readonly guard: Pick<MetadataGuard, "isVerified">;
   readonly stored: ReadonlyMap<bigint, unknown>;
@@ -41,13 +46,16 @@ function rangeOf(ledgerId: bigint): keyof IdBounds {
  * So a writer may start a ledger that the bookie may have collected only if the metadata has that ledger. New ledgers
  * have higher ids, and need no lookup. The same holds for a recovery add: a late copy of re-replication would store the
  * ledger again without its fence, and after a restart nothing would show that it was collected.
+ *
+ * An erased disk drops fences too. A rejoin restores those of the ledgers that name the bookie, but a ledger may have
+ * been deleted or moved to other bookies since it was fenced here. Such a bookie has no bound, and looks up every ledger.
  */
 export class CollectedLedgers {
   private readonly options: CollectedLedgersOptions;
   private readonly remembered = new Set<bigint>();
   /** Any ledger up to the bound of its range may have been collected. */
   private readonly bounds: Record<keyof IdBounds, bigint>;
-  private readonly waiting = new Map<bigint, ((refusal: Refusal | undefined) => void)[]>();
+  private readonly waiting = new Map<bigint, ((finding: Finding) => void)[]>();
   private waitingBytes = 0;
 
   constructor(options: CollectedLedgersOptions) {
@@ -85,7 +93,7 @@ export class CollectedLedgers {
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
-  lookUp(request: StoreRequest, done: (request: StoreRequest, refusal: Refusal | undefined) => void): void {
+  lookUp(request: StoreRequest, done: (request: StoreRequest, finding: Finding) => void): void {
     const { ledgerId, body, masterKey } = request;
     if (this.waitingBytes >= waitingBytesMax)
       return done(request, {
@@ -95,26 +103,27 @@ export class CollectedLedgers {
     const copy = { ...request, body: Uint8Array.from(body), masterKey: Uint8Array.from(masterKey) };
     const queue = this.waiting.get(ledgerId) ?? [];
     this.waitingBytes += copy.body.length;
-    queue.push((refusal) => {
+    queue.push((finding) => {
       this.waitingBytes -= copy.body.length;
-      done(copy, refusal);
+      done(copy, finding);
     });
     if (queue.length > 1) return;
     this.waiting.set(ledgerId, queue);
-    runTask(this.refusalOf(ledgerId), (error, refusal) => {
+    runTask(this.findingFor(ledgerId), (error, finding) => {
       rethrowBug(error);
-      if (refusal === undefined) this.remembered.delete(ledgerId);
-      this.release(ledgerId, refusal);
+      if (finding === undefined) this.remembered.delete(ledgerId);
+      this.release(ledgerId, finding);
     });
   }
 
-  private *refusalOf(ledgerId: bigint): Task<Refusal | undefined> {
+  private *findingFor(ledgerId: bigint): Task<Finding> {
     try {
       const found = yield* this.options.metadata.find(ledgerId);
       // A new connection may lead to other metadata. A fence is final, but after EIO the writer replaces the bookie.
       if (found === undefined && !this.options.guard.isVerified)
         return { status: "EIO", why: "cannot check that it exists: the metadata is not verified" };
-      return found === undefined ? { status: "EFENCED", why: "it has been deleted" } : undefined;
+      if (found === undefined) return { status: "EFENCED", why: "it has been deleted" };
+      return hasEndedElsewhere(found.metadata, this.options.id) ? "needs-fence" : undefined;
     } catch (error) {
       const { code, message } = asFault(error);
       // Only a znode that exists can deny access.
@@ -124,10 +133,10 @@ export class CollectedLedgers {
     }
   }
 
-  private release(ledgerId: bigint, refusal: Refusal | undefined): void {
+  private release(ledgerId: bigint, finding: Finding): void {
     const queue = this.waiting.get(ledgerId) ?? [];
     this.waiting.delete(ledgerId);
-    for (const done of queue) done(refusal);
+    for (const done of queue) done(finding);
   }
 
   stop(): void {

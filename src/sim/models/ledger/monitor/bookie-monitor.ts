@@ -1,6 +1,7 @@
 import { sameBytes } from "../../../../core/base/bytes.ts";
 import type { Bookie } from "../../../../core/ledger/bookie/bookie.ts";
 import type { BookieNode } from "../../../../core/ledger/bookie/bookie-node.ts";
+import type { Limbo } from "../../../../core/ledger/bookie/identity/limbo.ts";
 import type { EntryStore } from "../../../../core/ledger/bookie/store/entry-store.ts";
 import type { CorruptData } from "../../../../core/ledger/bookie/store/findings.ts";
 import { ledgerName } from "../../../../core/ledger/events.ts";
@@ -165,9 +166,10 @@ export class BookieMonitor {
     this.provenDeleted.clear();
     this.checkEntries(entries, checkedEntriesMax);
     this.checkCollected(bookie, entries);
+    this.checkFormerFences(bookie, entries, node.limbo);
     this.watchDeletions(node, bookie);
     this.watchResolutions(entries);
-    this.watchAdds(entries);
+    this.watchAdds(entries, node.limbo);
   }
 
   private raiseDoubtfulIds({ collected }: Bookie): void {
@@ -186,6 +188,31 @@ export class BookieMonitor {
       if (isFenceDropped && collected?.mayInclude(id) !== true)
         this.fail("fence-stays", `starts, and takes the collected ledger ${id} for a new one`, id);
     }
+  }
+
+  /** A fence of a lost disk is restored, or the bookie reads the ledger's metadata before it stores anything of it. */
+  private checkFormerFences({ collected }: Bookie, store: EntryStore, limbo: Limbo): void {
+    for (const id of new Set(this.former.flatMap(({ ledgers }) => [...ledgers.keys()]))) {
+      const isProtected =
+        store.ledgers.get(id)?.fenced === true ||
+        limbo.all.get(id) === "fence" ||
+        collected?.mayInclude(id) === true;
+      if (!isProtected && this.hasLostFence(id))
+        this.fail(
+          "fence-stays",
+          `starts, and would accept the writer of ledger ${id}, which it had fenced`,
+          id,
+        );
+    }
+  }
+
+  /** Whether a disk that it has lost had a fence that the ledger still needs. A restore may reopen a ledger. */
+  private hasLostFence(ledgerId: bigint): boolean {
+    if (!this.former.some(({ ledgers }) => (ledgers.get(ledgerId)?.durable.fencedAt ?? never) < never))
+      return false;
+    if (this.mayBeRestored) return false;
+    const znode = this.znodeOf(ledgerId);
+    return znode === undefined || decodeLedgerMetadata(dataOf(znode)).state !== "OPEN";
   }
 
   /** A bookie whose disk has failed keeps serving reads, so it must not have dropped anything. */
@@ -255,9 +282,11 @@ export class BookieMonitor {
     });
   }
 
-  /** After a restart, the bookie would accept the writer of a collected ledger that it stores without the fence. */
-  private watchAdds(store: EntryStore): void {
+  /** After a restart, the bookie would accept the writer of a ledger that it stores again without the fence. */
+  private watchAdds(store: EntryStore, limbo: Limbo): void {
     observe(store, "add", (_call, { id, fenced }) => {
+      if (!fenced && limbo.all.get(id) !== "fence" && this.hasLostFence(id))
+        this.fail("fence-stays", `stores ledger ${id} without the fence that its former disk had`, id);
       const isDeleted = this.isCollected(id) && !this.mayBeRestored && this.znodeOf(id) === undefined;
       if (isDeleted && !fenced && this.model.boundsOf(id).durable.fencedAt < never)
         this.fail(
