@@ -108,11 +108,24 @@ export class WriterWorkload {
   private *resume(): Task<void> {
     const { client, dice } = this;
     const { writeQuorumSize, ackQuorumSize } = this.model.options;
-    if (dice.oneIn(4)) yield* this.outliveLedger();
+    if (client.workload.cluster.fault("decommission").isActive && dice.oneIn(2)) yield* this.outliveBookie();
+    else if (dice.oneIn(4)) yield* this.outliveLedger();
     else if (writeQuorumSize === ackQuorumSize && dice.oneIn(3)) yield* this.loseBookieOfDeletedLedger();
     else yield* client.pause(dice.below(silentMax));
     yield* this.appendBursts(1 + dice.below(2));
     if (client.isActive && !this.model.isLeftOpen && dice.oneIn(2)) yield* this.close();
+  }
+
+  /** The silence lasts until one of the writer's bookies serves from a new disk. */
+  private *outliveBookie(): Task<void> {
+    const { client, model } = this;
+    const monitors = (model.metadata?.fragments.at(-1)?.bookies ?? []).map((id) =>
+      client.workload.cluster.watch(id),
+    );
+    const disks = monitors.map((monitor) => monitor.model);
+    const isReplaced = (): boolean =>
+      monitors.some((monitor, at) => monitor.model !== disks[at] && !monitor.isLost);
+    while (client.isActive && !isReplaced()) yield* client.pause(thinkTimeMax);
   }
 
   /** The ledger is recovered, deleted and collected during the silence. */
