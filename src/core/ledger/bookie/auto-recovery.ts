@@ -93,8 +93,14 @@ export class AutoRecovery {
       if (this.isStopped) throw new LogError("stopping", "the bookie is stopping");
       fence(store, keys);
     });
-    const others = [...store.ledgers.keys()].filter((ledgerId) => !losses.has(ledgerId));
-    yield* fenceAll(store, yield* findEnded(this.context, this.options.id, others));
+    // What a salvage has kept needs no lookup, so its fences must be in the journal, even if the metadata is unreadable.
+    const kept = [...store.ledgers.keys()];
+    const ended = yield* findEnded(
+      this.context,
+      this.options.id,
+      kept.filter((ledgerId) => !losses.has(ledgerId)),
+    );
+    yield* fenceAll(store, [...ended, ...kept.filter((ledgerId) => losses.get(ledgerId) === "fence")]);
     yield* store.journal.allDurable();
     this.events.rejoined?.(losses.size);
     return losses;

@@ -16,9 +16,6 @@ import type { LedgerMetadata } from "./ledger-metadata.ts";
 import { type LedgerLayout, ledgerIdOf, ledgerPath } from "./ledger-path.ts";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "./metadata-codec.ts";
 
-/** The znodes between the root and the ledgers. */
-const parentName = /^\d{2,4}$/;
-
 /** A ledger's metadata and its znode version, which the next update must supply. */
 export interface VersionedMetadata {
   readonly metadata: LedgerMetadata;
@@ -172,14 +169,6 @@ export class LedgerStore {
     if (denials.length > 0) throw denials[0];
   }
 
-  /** Whether there is a trace of any ledger, even of a deleted one: the id counter, a ledger or its parent znode. */
-  *hasHadLedgers(): Task<boolean> {
-    const names = yield* this.retried<readonly string[]>((done) => this.port.children(this.root, done));
-    return names.some(
-      (name) => name === "idgen" || parentName.test(name) || ledgerIdOf(this.layout, name) !== undefined,
-    );
-  }
-
   private *listBelow(
     below: string,
     each: (ids: readonly bigint[]) => Task<void>,
@@ -197,7 +186,7 @@ export class LedgerStore {
     }
     const ids = names.flatMap((name) => ledgerIdOf(this.layout, `${below}/${name}`.slice(1)) ?? []);
     if (ids.length > 0) yield* each(ids);
-    const inner = names.filter((name) => parentName.test(name));
+    const inner = names.filter((name) => /^\d{2,4}$/.test(name));
     // The hierarchical layout keeps short ids under two-digit names, and long ids under three-digit names.
     inner.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
     for (const name of inner) yield* this.listBelow(`${below}/${name}`, each, denials);

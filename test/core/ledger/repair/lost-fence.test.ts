@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { viewOf } from "#core/base/bytes";
 import { second } from "#core/base/units";
+import { MetadataFault } from "#core/io/metadata";
 import { decommission } from "#core/ledger/admin/decommission";
 import { salvage } from "#core/ledger/bookie/salvage/salvage";
 import { namesBookie } from "#core/ledger/metadata/ledger-metadata";
@@ -8,6 +9,7 @@ import { journal } from "#sim/models/ledger/bookies";
 import { type BookieHost, NodeCluster, password } from "../support/node-cluster.ts";
 
 const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
+const both = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
 const patience = { patience: 8 * second, openLedgerGrace: 3 * second };
 
 /** A ledger on one of two bookies, which was recovered while its writer was idle. */
@@ -89,10 +91,35 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
     expect(() => cluster.append(writer)).to.throw("fenced");
   });
 
-  for (const fate of ["moved", "deleted"])
+  it("refuses the writer if the ledger names it again, although nothing was copied back", () => {
+    const rig = recovered();
+    const { cluster, host, writer } = rig;
+    decommissionAndErase(rig);
+    awaitReady(cluster, host);
+    moveOff(
+      cluster,
+      cluster.bookies.find((other) => other !== host),
+      writer.ledgerId,
+    );
+    expect(() => cluster.append(writer)).to.throw("fenced");
+  });
+
+  it("refuses the writer if it may no longer read the ledger's znode, but accepts a newer ledger", () => {
+    const rig = recovered(1_000n);
+    const { cluster, host, writer } = rig;
+    decommissionAndErase(rig);
+    awaitReady(cluster, host);
+    const get = host.metadata.get.bind(host.metadata);
+    host.metadata.get = (path, done, watch) =>
+      get(path, /\/L\d+$/.test(path) ? () => done(new MetadataFault("not-authorised", path)) : done, watch);
+    expect(() => cluster.append(writer)).to.throw("fenced");
+    expect(cluster.append(cluster.create(both))).to.equal(0);
+  });
+
+  for (const fate of ["moved", "deleted", "corrupt, then deleted"])
     it(`refuses the writer of a ${fate} ledger whose entries a salvage has kept`, () => {
       const { cluster, writer, host } = recovered();
-      const open = cluster.create({ ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 });
+      const open = cluster.create(both);
       // The second checkpoint trims the journal, so the checkpoint file has the only record of the fence.
       for (let checkpoints = 0; checkpoints < 2; checkpoints++) {
         for (let n = 0; n < 60; n++) cluster.append(open, new Uint8Array(6_000));
@@ -101,7 +128,11 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
       }
       host.kill();
       if (fate === "moved") moveOff(cluster, host, writer.ledgerId);
-      else cluster.run(cluster.store.remove(writer.ledgerId));
+      else if (fate === "deleted") cluster.run(cluster.store.remove(writer.ledgerId));
+      else
+        cluster.call((done) =>
+          cluster.session.set(cluster.store.pathOf(writer.ledgerId), new Uint8Array(3), -1, done),
+        );
       host.disk.tree.find("ledgers/checkpoint").flip(200);
       const ports = { disk: host.offline(), random: cluster.world.randomPort(host.machine) };
       const names = {
@@ -114,12 +145,14 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
       host.kill();
       host.start();
       cluster.until(() => host.isServing, "a start");
+      if (fate === "corrupt, then deleted") cluster.run(cluster.store.remove(writer.ledgerId));
+      cluster.until(() => !host.node.limbo.all.has(writer.ledgerId), "the end of the limbo");
       cluster.pass(5 * second);
       expect(() => cluster.append(writer)).to.throw("fenced");
     });
 
   it("accepts the writers of new ledgers, and late entries of a closed ledger that names it", () => {
-    const rig = recovered();
+    const rig = recovered(1_000n);
     const { cluster, host } = rig;
     decommissionAndErase(rig);
     awaitReady(cluster, host);
@@ -143,14 +176,43 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
   });
 });
 
-describe("a bookie that was in its cluster before the first ledger", () => {
-  it("takes a new ledger without reading its metadata", () => {
+describe("a bookie that joins a cluster with ledgers", () => {
+  /** Whether it reads the metadata of a ledger, after a restart. */
+  function joined(prepare: (cluster: NodeCluster) => void) {
     const cluster = new NodeCluster(1);
-    cluster.written(1, single);
-    const [host] = cluster.bookies;
+    const earlier = cluster.written(1, single);
+    prepare(cluster);
+    const host = cluster.addBookie();
+    awaitReady(cluster, host);
     host.kill();
     host.start();
     awaitReady(cluster, host);
-    expect(host.node.bookie.collected.mayInclude(cluster.create(single).ledgerId)).to.equal(false);
+    return {
+      cluster,
+      earlier,
+      looksUp: (ledgerId: bigint) => host.node.bookie.collected.mayInclude(ledgerId),
+    };
+  }
+
+  it("reads the metadata of older ledgers only, so new ones can be written during an outage", () => {
+    const { cluster, earlier, looksUp } = joined(() => undefined);
+    expect([earlier, 2n ** 62n, cluster.create(both).ledgerId].map(looksUp)).to.deep.equal([
+      true,
+      true,
+      false,
+    ]);
   });
+
+  for (const [ledgerId, isDeleted] of [
+    [1_000n, false],
+    [50_000n, true],
+    [2n ** 40n, true],
+  ] as const)
+    it(`knows of the chosen id ${ledgerId}${isDeleted ? ", although its ledger was deleted" : ""}`, () => {
+      const { looksUp } = joined((cluster) => {
+        cluster.written(1, { ...single, ledgerId });
+        if (isDeleted) cluster.run(cluster.store.remove(ledgerId));
+      });
+      expect(looksUp(ledgerId)).to.equal(true);
+    });
 });

@@ -10,6 +10,7 @@ import { ledgerIdMax } from "../../metadata/ledger-path.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
+import { boundOfEarlierLedgers } from "./earlier-ledgers.ts";
 import { saveCookieZxid } from "./identity.ts";
 import { type Expectation, readEvidence, type Verdict, verifyMetadata } from "./metadata-verdict.ts";
 import { fenceAll, reportOf, type Survey, survey } from "./restore-survey.ts";
@@ -120,6 +121,11 @@ export class MetadataGuard {
     return { counted: this.highestLedgerId, chosen: this.highestChosenId };
   }
 
+  /** The zxid that created the bookie's cookie. An older ledger may have been fenced on a former disk. */
+  get cookieZxid(): bigint {
+    return this.born;
+  }
+
   get kept(): ReadonlySet<bigint> {
     return this.file.kept.ids;
   }
@@ -135,14 +141,20 @@ export class MetadataGuard {
     }
     this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
     this.highestChosenId = this.file.mark?.highestChosenId ?? -1n;
-    // A new disk may replace one that held any earlier ledger. A decommissioned bookie leaves no cookie to show that.
-    this.wasLost =
-      this.file.mark?.wasLost ?? (lastIndex >= 0 || (yield* this.options.ledgers.hasHadLedgers()));
+    this.wasLost = this.file.mark?.wasLost ?? lastIndex >= 0;
+    if (this.file.mark === undefined && !this.wasLost) yield* this.noteEarlierLedgers();
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
     if (this.last.state === "foreign") throw new LogError("wrong-cluster", this.last.reason);
     this.isStarted = true;
     this.schedule(0);
+  }
+
+  /** Counts the ledgers that are older than this disk as ones that the bookie may have stored. */
+  private *noteEarlierLedgers(): Task<void> {
+    const bound = yield* boundOfEarlierLedgers(this.options.ledgers);
+    if (bound === "any") this.wasLost = true;
+    else if (bound !== "none") for (const id of [bound, ledgerIdMax]) this.noteId(id);
   }
 
   /** Call when the bookie starts to store a new ledger. */

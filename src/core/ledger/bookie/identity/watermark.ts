@@ -22,11 +22,11 @@ export interface Watermark {
   readonly version: number;
   /** Milliseconds since the Unix epoch, by the metadata server's clock. */
   readonly writtenAt: number;
-  /** The highest ledger id up to `counterIdMax` that the bookie had stored by then; -1 for none. */
+  /** The highest ledger id up to `counterIdMax` that the bookie may have stored by then, on any disk; -1 for none. */
   readonly highestLedgerId: bigint;
   /** The highest id above `counterIdMax` that it may have stored; -1 for none. */
   readonly highestChosenId: bigint;
-  /** The bookie has lost its watermark or its data, or joined a cluster with ledgers. It may have fenced a higher id. */
+  /** The bookie may have fenced a higher id: it has lost its watermark or its data, or found no bound when it joined. */
   readonly wasLost: boolean;
   readonly layout: string;
   /** The journal was synced up to this record, so a shorter one is an old copy. */

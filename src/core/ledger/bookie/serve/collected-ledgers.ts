@@ -24,8 +24,8 @@ export type Finding = Refusal | "needs-fence" | undefined;
 
 export interface CollectedLedgersOptions {
   readonly id: BookieId;
-  readonly metadata: Pick<LedgerStore, "find">;
-  readonly guard: Pick<MetadataGuard, "isVerified">;
+  readonly metadata: Pick<LedgerStore, "find" | "stat">;
+  readonly guard: Pick<MetadataGuard, "isVerified" | "cookieZxid">;
   readonly stored: ReadonlyMap<bigint, unknown>;
   /** The highest ids that the bookie may have stored before this start. */
   readonly highestIds: IdBounds;
@@ -48,7 +48,7 @@ function rangeOf(ledgerId: bigint): keyof IdBounds {
  * ledger again without its fence, and after a restart nothing would show that it was collected.
  *
  * An erased disk drops fences too. A rejoin restores those of the ledgers that name the bookie, but a ledger may have
- * been deleted or moved to other bookies since it was fenced here. Such a bookie has no bound, and looks up every ledger.
+ * been deleted or moved to other bookies since it was fenced here. So the bounds of such a bookie cover all older ledgers.
  */
 export class CollectedLedgers {
   private readonly options: CollectedLedgersOptions;
@@ -123,13 +123,31 @@ export class CollectedLedgers {
       if (found === undefined && !this.options.guard.isVerified)
         return { status: "EIO", why: "cannot check that it exists: the metadata is not verified" };
       if (found === undefined) return { status: "EFENCED", why: "it has been deleted" };
-      return hasEndedElsewhere(found.metadata, this.options.id) ? "needs-fence" : undefined;
+      const { metadata, createdIn = 0n } = found;
+      const hasEndedHere = metadata.state !== "OPEN" && createdIn < this.options.guard.cookieZxid;
+      // A newer ledger that names this bookie is not fenced, because its last copies may arrive after the close.
+      return hasEndedHere || hasEndedElsewhere(metadata, this.options.id) ? "needs-fence" : undefined;
     } catch (error) {
       const { code, message } = asFault(error);
       // Only a znode that exists can deny access.
       return code === "not-authorised"
-        ? undefined
+        ? yield* this.findingForProtected(ledgerId)
         : { status: "EIO", why: `cannot check that it exists: ${message}` };
+    }
+  }
+
+  /** As in a rejoin, a ledger whose state is unknown is fenced if it is older than the disk. */
+  private *findingForProtected(ledgerId: bigint): Task<Finding> {
+    const { metadata, guard } = this.options;
+    try {
+      const stat = yield* metadata.stat(ledgerId);
+      if (stat === undefined) return { status: "EFENCED", why: "it has been deleted" };
+      return stat.createdIn < guard.cookieZxid ? "needs-fence" : undefined;
+    } catch (error) {
+      const { code, message } = asFault(error);
+      return code === "not-authorised"
+        ? undefined
+        : { status: "EIO", why: `cannot check its age: ${message}` };
     }
   }
 
