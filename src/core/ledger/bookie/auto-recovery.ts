@@ -10,7 +10,7 @@ import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { LedgerStore } from "../metadata/ledger-store.ts";
 import { resign } from "../repair/auditor.ts";
-import { findEnded, findLosses } from "../repair/rejoin.ts";
+import { findLosses } from "../repair/rejoin.ts";
 import { type RepairOptions, Replication, type ReplicationEvents } from "../repair/replication.ts";
 import type { Limbo, Loss } from "./identity/limbo.ts";
 import type { MetadataGuard } from "./identity/metadata-guard.ts";
@@ -93,14 +93,9 @@ export class AutoRecovery {
       if (this.isStopped) throw new LogError("stopping", "the bookie is stopping");
       fence(store, keys);
     });
-    // What a salvage has kept needs no lookup, so its fences must be in the journal, even if the metadata is unreadable.
-    const kept = [...store.ledgers.keys()];
-    const ended = yield* findEnded(
-      this.context,
-      this.options.id,
-      kept.filter((ledgerId) => !losses.has(ledgerId)),
-    );
-    yield* fenceAll(store, [...ended, ...kept.filter((ledgerId) => losses.get(ledgerId) === "fence")]);
+    // A ledger that a salvage has kept can be fenced even if its metadata lacks the password.
+    const kept = [...store.ledgers.keys()].filter((ledgerId) => losses.get(ledgerId) === "fence");
+    yield* fenceAll(store, kept);
     yield* store.journal.allDurable();
     this.events.rejoined?.(losses.size);
     return losses;

@@ -208,7 +208,6 @@ export class BookieNode {
       identity: { bookieId: config.id, instanceId },
       gate: new RequestGate(guard, store, this.limbo),
       collected: new CollectedLedgers({
-        id: config.id,
         metadata: autoRecovery.ledgers,
         guard,
         stored: store.ledgers,

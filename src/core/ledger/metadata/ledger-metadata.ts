@@ -73,8 +73,3 @@ export function flawOf(metadata: LedgerMetadata): string | undefined {
   if (state === "CLOSED" && (lastEntryId < -1 || length < 0)) return `the last entry ${lastEntryId}`;
   return undefined;
 }
-
-/** Whether the ledger takes no more entries, and its last ensemble lacks this bookie. */
-export function hasEndedElsewhere(metadata: LedgerMetadata, bookie: BookieId): boolean {
-  return metadata.state !== "OPEN" && !lastFragment(metadata).bookies.includes(bookie);
-}

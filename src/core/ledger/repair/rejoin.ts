@@ -6,7 +6,6 @@ import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import {
   type BookieId,
-  hasEndedElsewhere,
   type LedgerMetadata,
   lastFragment,
   namesBookie,
@@ -49,21 +48,4 @@ export function* findLosses(
   }
   yield* store.list((ids) => forEachConcurrently(ids, readsInFlightMax, check));
   return losses;
-}
-
-/**
- * Finds the ledgers that a salvaged bookie still stores, but that were deleted or have ended on other bookies. It may
- * have lost their fences, and their writers may still send to it.
- */
-export function* findEnded(
-  { store }: ClientContext,
-  id: BookieId,
-  stored: readonly bigint[],
-): Task<bigint[]> {
-  const ended: bigint[] = [];
-  yield* forEachConcurrently(stored, readsInFlightMax, function* (ledgerId) {
-    const found = yield* findForRepair(store, ledgerId);
-    if (found === undefined || hasEndedElsewhere(found.metadata, id)) ended.push(ledgerId);
-  });
-  return ended;
 }

@@ -56,7 +56,11 @@ describe("a bookie that has collected a ledger", () => {
   }
 
   it("still doubts the ids that it no longer remembers", () => {
-    const collected = new CollectedLedgers({ stored: new Map(), highestIds: { counted: -1n, chosen: -1n } });
+    const collected = new CollectedLedgers({
+      stored: new Map(),
+      guard: { mayHaveLostFences: false },
+      highestIds: { counted: -1n, chosen: -1n },
+    });
     const chosen = 2n ** 62n;
     collected.add(chosen);
     for (let ledgerId = 0n; ledgerId < 70_000n; ledgerId++) collected.add(ledgerId);

@@ -3,10 +3,14 @@ import { viewOf } from "#core/base/bytes";
 import { second } from "#core/base/units";
 import { MetadataFault } from "#core/io/metadata";
 import { decommission } from "#core/ledger/admin/decommission";
+import { recreateCookie } from "#core/ledger/bookie/identity/identity";
+import { WatermarkFile } from "#core/ledger/bookie/identity/watermark";
 import { salvage } from "#core/ledger/bookie/salvage/salvage";
+import { readWholeFile } from "#core/ledger/bookie/small-file";
 import { namesBookie } from "#core/ledger/metadata/ledger-metadata";
+import { masterKeyOf } from "#core/ledger/protocol/digest";
 import { journal } from "#sim/models/ledger/bookies";
-import { type BookieHost, NodeCluster, password } from "../support/node-cluster.ts";
+import { type BookieHost, NodeCluster, password, root } from "../support/node-cluster.ts";
 
 const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
 const both = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
@@ -40,6 +44,35 @@ function decommissionAndErase({ cluster, host }: ReturnType<typeof recovered>): 
   host.restartWithNewDisk();
 }
 
+/** As a server does for an ACL, it denies `exists` too. */
+function deny({ metadata }: BookieHost, denied: string): void {
+  for (const operation of ["get", "exists"]) {
+    const read = metadata[operation].bind(metadata);
+    metadata[operation] = (path, done, watch) =>
+      read(path, path === denied ? () => done(new MetadataFault("not-authorised", path)) : done, watch);
+  }
+}
+
+/** The status of an add that re-replication sends. */
+function copyTo(cluster: NodeCluster, host: BookieHost, ledgerId: bigint): string {
+  const body = new Uint8Array(32);
+  viewOf(body).setBigInt64(0, ledgerId);
+  const masterKey = masterKeyOf(password);
+  const copy = { type: "add", ledgerId, entryId: 0, masterKey, body, flag: "RECOVERY_ADD" };
+  return cluster.call((done) => host.node.bookie.handle(copy, ({ status }) => done(undefined, status)));
+}
+
+/** Restarts a bookie with the watermark that version 0.5 would have written, which knows of no former disk. */
+function upgrade(cluster: NodeCluster, host: BookieHost): void {
+  host.kill();
+  const file = new WatermarkFile(host.offline(), "ledgers");
+  cluster.run(file.open());
+  const bounds = { highestLedgerId: -1n, highestChosenId: -1n };
+  cluster.run(file.save({ ...file.mark, ...bounds, wasLost: false, areFencesChecked: false }));
+  host.kill();
+  host.start();
+}
+
 describe("a bookie that has lost a fence of a ledger that no longer names it", () => {
   for (const ledgerId of [undefined, 1_000n, 2n ** 62n]) {
     const which = ledgerId === undefined ? "" : `, with the chosen id ${ledgerId}`;
@@ -57,6 +90,25 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
       host.restartWithNewDisk();
       awaitReady(cluster, host);
       expect(() => cluster.append(writer)).to.throw("fenced");
+    });
+
+    it(`refuses the writer of a deleted ledger after it was decommissioned and erased${which}`, () => {
+      const rig = recovered(ledgerId);
+      const { cluster, writer, host } = rig;
+      cluster.written(1, single);
+      cluster.run(cluster.store.remove(writer.ledgerId));
+      decommissionAndErase(rig);
+      awaitReady(cluster, host);
+      expect(() => cluster.append(writer)).to.throw("fenced");
+    });
+
+    it(`refuses the writer if it was erased before an upgrade${which}`, () => {
+      const rig = recovered(ledgerId);
+      decommissionAndErase(rig);
+      awaitReady(rig.cluster, rig.host);
+      upgrade(rig.cluster, rig.host);
+      awaitReady(rig.cluster, rig.host);
+      expect(() => rig.cluster.append(rig.writer)).to.throw("fenced");
     });
   }
 
@@ -78,18 +130,28 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
   it("refuses the writer after a copy has arrived without a fence, as from Apache's auto-recovery", () => {
     const rig = recovered();
     const { cluster, host, writer } = rig;
-    const { ledgerId } = writer;
-    const { masterKey } = host.node.entries.ledgers.get(ledgerId);
     decommissionAndErase(rig);
     awaitReady(cluster, host);
-    const body = new Uint8Array(32);
-    viewOf(body).setBigInt64(0, ledgerId);
-    const copy = { type: "add", ledgerId, entryId: 0, masterKey, body, flag: "RECOVERY_ADD" };
-    expect(
-      cluster.call((done) => host.node.bookie.handle(copy, ({ status }) => done(undefined, status))),
-    ).to.equal("EOK");
+    expect(copyTo(cluster, host, writer.ledgerId)).to.equal("EOK");
     expect(() => cluster.append(writer)).to.throw("fenced");
   });
+
+  for (const fate of ["moved", "deleted", "protected"])
+    it(`refuses the writer of a ${fate} ledger that it stored without a fence before an upgrade`, () => {
+      const rig = recovered();
+      const { cluster, host, writer } = rig;
+      decommissionAndErase(rig);
+      awaitReady(cluster, host);
+      host.node.entries.create(writer.ledgerId, masterKeyOf(password));
+      const open = cluster.create(both);
+      cluster.append(open);
+      if (fate === "deleted") cluster.run(cluster.store.remove(writer.ledgerId));
+      upgrade(cluster, host);
+      if (fate === "protected") deny(host, cluster.store.pathOf(writer.ledgerId));
+      awaitReady(cluster, host);
+      expect(() => cluster.append(writer)).to.throw("fenced");
+      expect(cluster.append(open)).to.equal(1);
+    });
 
   it("refuses the writer if the ledger names it again, although nothing was copied back", () => {
     const rig = recovered();
@@ -104,16 +166,28 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
     expect(() => cluster.append(writer)).to.throw("fenced");
   });
 
-  it("refuses the writer if it may no longer read the ledger's znode, but accepts a newer ledger", () => {
-    const rig = recovered(1_000n);
+  it("refuses the writer if it may not read the ledger's znode, but accepts a copy", () => {
+    const rig = recovered();
     const { cluster, host, writer } = rig;
     decommissionAndErase(rig);
     awaitReady(cluster, host);
-    const get = host.metadata.get.bind(host.metadata);
-    host.metadata.get = (path, done, watch) =>
-      get(path, /\/L\d+$/.test(path) ? () => done(new MetadataFault("not-authorised", path)) : done, watch);
-    expect(() => cluster.append(writer)).to.throw("fenced");
-    expect(cluster.append(cluster.create(both))).to.equal(0);
+    deny(host, cluster.store.pathOf(writer.ledgerId));
+    expect(() => cluster.append(writer)).to.throw();
+    expect(host.node.entries.ledgers.has(writer.ledgerId)).to.equal(false);
+    expect(copyTo(cluster, host, writer.ledgerId)).to.equal("EOK");
+    expect(host.node.entries.ledgers.get(writer.ledgerId).fenced).to.equal(true);
+  });
+
+  it("lets the writer of an open ledger replace it if it may not read the ledger's znode", () => {
+    const rig = recovered();
+    const { cluster, host } = rig;
+    decommissionAndErase(rig);
+    awaitReady(cluster, host);
+    const writer = cluster.create(both);
+    awaitReady(cluster, cluster.addBookie());
+    deny(host, cluster.store.pathOf(writer.ledgerId));
+    expect(cluster.append(writer)).to.equal(0);
+    expect(namesBookie(cluster.stored(writer.ledgerId), host.id)).to.equal(false);
   });
 
   for (const fate of ["moved", "deleted", "corrupt, then deleted"])
@@ -176,43 +250,64 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
   });
 });
 
-describe("a bookie that joins a cluster with ledgers", () => {
-  /** Whether it reads the metadata of a ledger, after a restart. */
-  function joined(prepare: (cluster: NodeCluster) => void) {
-    const cluster = new NodeCluster(1);
-    const earlier = cluster.written(1, single);
-    prepare(cluster);
-    const host = cluster.addBookie();
+describe("a bookie that an operator starts from a replaced disk", () => {
+  it("has the fences of its successor before the restore is accepted", () => {
+    const cluster = new NodeCluster(2);
+    const [host] = cluster.bookies;
+    const stored = cluster.create(both);
+    cluster.append(stored);
+    cluster.pass(second);
+    const { disk } = host;
+    host.restartWithNewDisk();
     awaitReady(cluster, host);
+    const unknown = cluster.create(both);
+    for (const { ledgerId } of [stored, unknown])
+      cluster.call((done) => cluster.client.open(ledgerId, { password, recover: true }, done));
+    host.kill();
+    cluster.pass(5 * second);
+    host.disk = disk;
+    const cookie = cluster.run(readWholeFile(host.offline(), "ledgers/VERSION"));
+    cluster.run(recreateCookie(cluster.session, { id: host.id, root, ledgerDirectory: "/l" }, cookie));
+    host.kill();
+    host.start();
+    cluster.until(() => host.isServing, "a start");
+    expect(host.node.metadataProblem).to.include("acceptrestore");
+    expect(host.node.entries.ledgers.get(stored.ledgerId).fenced).to.equal(true);
+    expect(host.node.bookie.collected.mayInclude(unknown.ledgerId)).to.equal(true);
+  });
+});
+
+describe("a bookie that cannot have lost a fence", () => {
+  const looksUpNewLedgers = (host: BookieHost): boolean => host.node.bookie.collected.mayInclude(1_000n);
+
+  it("needs no metadata for a new ledger if it joined before any bookie was removed or replaced", () => {
+    const cluster = new NodeCluster(2);
+    cluster.written(1, both);
+    const added = cluster.addBookie();
+    awaitReady(cluster, added);
+    const [upgraded, replaced] = cluster.bookies;
+    upgrade(cluster, upgraded);
+    awaitReady(cluster, upgraded);
+    replaced.restartWithNewDisk();
+    awaitReady(cluster, replaced);
+    for (const host of [added, upgraded]) {
+      host.kill();
+      host.start();
+      awaitReady(cluster, host);
+    }
+    expect([added, upgraded, replaced].map(looksUpNewLedgers)).to.deep.equal([false, false, true]);
+  });
+
+  it("accepts the writer of a ledger whose znode it may not read", () => {
+    const cluster = new NodeCluster(1);
+    const [host] = cluster.bookies;
+    const writer = cluster.create(single);
+    cluster.written(1, single);
     host.kill();
     host.start();
     awaitReady(cluster, host);
-    return {
-      cluster,
-      earlier,
-      looksUp: (ledgerId: bigint) => host.node.bookie.collected.mayInclude(ledgerId),
-    };
-  }
-
-  it("reads the metadata of older ledgers only, so new ones can be written during an outage", () => {
-    const { cluster, earlier, looksUp } = joined(() => undefined);
-    expect([earlier, 2n ** 62n, cluster.create(both).ledgerId].map(looksUp)).to.deep.equal([
-      true,
-      true,
-      false,
-    ]);
+    deny(host, cluster.store.pathOf(writer.ledgerId));
+    expect(host.node.bookie.collected.mayInclude(writer.ledgerId)).to.equal(true);
+    expect(cluster.append(writer)).to.equal(0);
   });
-
-  for (const [ledgerId, isDeleted] of [
-    [1_000n, false],
-    [50_000n, true],
-    [2n ** 40n, true],
-  ] as const)
-    it(`knows of the chosen id ${ledgerId}${isDeleted ? ", although its ledger was deleted" : ""}`, () => {
-      const { looksUp } = joined((cluster) => {
-        cluster.written(1, { ...single, ledgerId });
-        if (isDeleted) cluster.run(cluster.store.remove(ledgerId));
-      });
-      expect(looksUp(ledgerId)).to.equal(true);
-    });
 });

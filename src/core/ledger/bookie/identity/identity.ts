@@ -143,8 +143,8 @@ export function* finishRejoin(
   // A salvaged bookie has a watermark of its former cookie and journal.
   const file = new WatermarkFile(disk, directory);
   yield* file.open();
-  if (file.mark !== undefined)
-    yield* file.save({ ...file.mark, zxid, version, writtenAt, journalIndex: -1, wasLost: true });
+  const lost = { journalIndex: -1, wasLost: true, areFencesChecked: false };
+  if (file.mark !== undefined) yield* file.save({ ...file.mark, zxid, version, writtenAt, ...lost });
   yield* file.close();
   return { instanceId, born: createdIn };
 }

@@ -6,12 +6,11 @@ import { type Fault, rethrowBug } from "../../../io/faults.ts";
 import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../../../io/metadata.ts";
 import { PeriodicTask, type TaskPorts } from "../../../io/periodic-task.ts";
 import { counterIdMax, type IdBounds } from "../../metadata/ledger-ids.ts";
-import { ledgerIdMax } from "../../metadata/ledger-path.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
-import { boundOfEarlierLedgers } from "./earlier-ledgers.ts";
 import { saveCookieZxid } from "./identity.ts";
+import { type EnrolledBookie, findUnfenced, wasAnyCookieDeleted } from "./lost-fences.ts";
 import { type Expectation, readEvidence, type Verdict, verifyMetadata } from "./metadata-verdict.ts";
 import { fenceAll, reportOf, type Survey, survey } from "./restore-survey.ts";
 import { noneKept, type Watermark, WatermarkFile } from "./watermark.ts";
@@ -65,6 +64,7 @@ export class MetadataGuard {
   private highestLedgerId = -1n;
   private highestChosenId = -1n;
   private wasLost = false;
+  private areFencesChecked = false;
   /** The journal record that created the newest ledger. */
   private newestLedgerIndex = -1;
   private confirmations: Done<boolean>[] = [];
@@ -114,16 +114,19 @@ export class MetadataGuard {
     return this.surveyed;
   }
 
-  /** The highest ids that the bookie may ever have stored. */
+  /** The highest ids that the bookie has ever stored, unless `mayHaveLostFences`. */
   get highestStoredIds(): IdBounds {
-    // The counter is no bound after a loss, because users may choose ids above it.
-    if (this.wasLost) return { counted: counterIdMax, chosen: ledgerIdMax };
     return { counted: this.highestLedgerId, chosen: this.highestChosenId };
   }
 
-  /** The zxid that created the bookie's cookie. An older ledger may have been fenced on a former disk. */
-  get cookieZxid(): bigint {
-    return this.born;
+  /** Whether the bookie may have fenced a ledger of which it has no record. */
+  get mayHaveLostFences(): boolean {
+    return this.wasLost || !this.areFencesChecked;
+  }
+
+  get enrolled(): EnrolledBookie {
+    const { last, born } = this;
+    return { id: this.options.id, cookieZxid: last.state === "foreign" ? born : last.cookie.stat.createdIn };
   }
 
   get kept(): ReadonlySet<bigint> {
@@ -142,19 +145,33 @@ export class MetadataGuard {
     this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
     this.highestChosenId = this.file.mark?.highestChosenId ?? -1n;
     this.wasLost = this.file.mark?.wasLost ?? lastIndex >= 0;
-    if (this.file.mark === undefined && !this.wasLost) yield* this.noteEarlierLedgers();
+    this.areFencesChecked = this.file.mark?.areFencesChecked ?? false;
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
+    yield* this.checkFences();
     if (this.last.state === "foreign") throw new LogError("wrong-cluster", this.last.reason);
     this.isStarted = true;
     this.schedule(0);
   }
 
-  /** Counts the ledgers that are older than this disk as ones that the bookie may have stored. */
-  private *noteEarlierLedgers(): Task<void> {
-    const bound = yield* boundOfEarlierLedgers(this.options.ledgers);
-    if (bound === "any") this.wasLost = true;
-    else if (bound !== "none") for (const id of [bound, ledgerIdMax]) this.noteId(id);
+  /**
+   * Finds out whether the bookie may have lost fences, and restores those of the ledgers that it stores. It runs for a new
+   * disk, and after a salvage, an upgrade or `restorecookie`. Only a check against verified metadata is final.
+   */
+  private *checkFences(): Task<void> {
+    if (this.areFencesChecked || this.last.state === "foreign") return;
+    const { store, ledgers } = this.options;
+    const wasLost = this.wasLost || (yield* wasAnyCookieDeleted(ledgers));
+    const unfenced = wasLost ? yield* findUnfenced(store, ledgers, this.enrolled) : [];
+    this.checkRunning();
+    if (!this.isCurrent) {
+      // The new connection may have led to other metadata.
+      yield* this.verify();
+      return yield* this.checkFences();
+    }
+    yield* fenceAll(store, unfenced);
+    this.wasLost = wasLost;
+    this.areFencesChecked = this.last.state === "verified";
   }
 
   /** Call when the bookie starts to store a new ledger. */
@@ -200,6 +217,7 @@ export class MetadataGuard {
   private *step(isFullCheck: boolean): Task<void> {
     if (isFullCheck || !this.isVerified) yield* this.verify();
     if (this.last.state === "restored") yield* this.awaitDecision(this.last.cookie);
+    if (this.last.state === "verified") yield* this.checkFences();
     if (this.last.state !== "verified") return;
     yield* this.advance(this.last.cookie);
     if (isFullCheck) yield* this.releaseKept();
@@ -220,6 +238,9 @@ export class MetadataGuard {
       this.checkedOn = connections;
       break;
     }
+    // `restorecookie` admits a disk that lacks the fences of its successor.
+    if (this.last.state === "restored" && this.last.cookie.stat.createdIn !== this.born)
+      this.areFencesChecked = false;
     const wasReported = this.last.state !== "restored" && this.surveyed !== undefined;
     this.options.checked();
     if (!wasReported) return;
@@ -253,7 +274,7 @@ export class MetadataGuard {
   private markOf({ modifiedIn, version, modifiedAt }: ZnodeStat, highestLedgerId: bigint): Watermark {
     const { layout } = this.options.ledgers;
     const journalIndex = this.options.store.journal.durable;
-    const { highestChosenId, wasLost } = this;
+    const { highestChosenId, wasLost, areFencesChecked } = this;
     return {
       zxid: modifiedIn,
       version,
@@ -261,6 +282,7 @@ export class MetadataGuard {
       highestLedgerId,
       highestChosenId,
       wasLost,
+      areFencesChecked,
       layout,
       journalIndex,
     };

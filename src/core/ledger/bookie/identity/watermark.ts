@@ -22,12 +22,14 @@ export interface Watermark {
   readonly version: number;
   /** Milliseconds since the Unix epoch, by the metadata server's clock. */
   readonly writtenAt: number;
-  /** The highest ledger id up to `counterIdMax` that the bookie may have stored by then, on any disk; -1 for none. */
+  /** The highest ledger id up to `counterIdMax` that the bookie had stored by then; -1 for none. */
   readonly highestLedgerId: bigint;
   /** The highest id above `counterIdMax` that it may have stored; -1 for none. */
   readonly highestChosenId: bigint;
-  /** The bookie may have fenced a higher id: it has lost its watermark or its data, or found no bound when it joined. */
+  /** The bookie may have fenced any id: it has lost its watermark or its data, or may have had another disk. */
   readonly wasLost: boolean;
+  /** `wasLost` accounts for former disks, and no stored ledger lacks a fence that the bookie has lost. */
+  readonly areFencesChecked: boolean;
   readonly layout: string;
   /** The journal was synced up to this record, so a shorter one is an old copy. */
   readonly journalIndex: number;
@@ -121,6 +123,7 @@ function encodeMark({
   highestLedgerId,
   highestChosenId,
   wasLost,
+  areFencesChecked,
   layout,
   journalIndex,
 }: Watermark): Uint8Array {
@@ -134,6 +137,8 @@ function encodeMark({
     // Version 0.3 writes zeros from here on, and ignores them.
     .u8(wasLost ? 1 : 0);
   putId(w, highestChosenId);
+  // Versions up to 0.5 write a zero here, so the check is repeated after a rollback.
+  w.u8(areFencesChecked ? 1 : 0);
   const head = new Uint8Array(headBytes);
   head.set(w.finish());
   return sealed(head);
@@ -145,10 +150,20 @@ function decodeMark(r: ByteReader): Watermark {
   const [zxid, highestLedgerId] = [getId(r), getId(r)];
   const [version, writtenAt, journalIndex] = [r.u32(), r.u64(), r.u64() - 1];
   const layout = new TextDecoder().decode(r.bytes(textBytesMax));
-  const [wasLost, chosenId] = [r.u8() !== 0, getId(r)];
+  const [wasLost, chosenId, areFencesChecked] = [r.u8() !== 0, getId(r), r.u8() !== 0];
   // Version 0.3 keeps no record of these ids, so it may have stored any.
   const highestChosenId = chosenId === 0n ? ledgerIdMax : chosenId;
-  return { zxid, highestLedgerId, highestChosenId, version, writtenAt, journalIndex, layout, wasLost };
+  return {
+    zxid,
+    highestLedgerId,
+    highestChosenId,
+    version,
+    writtenAt,
+    journalIndex,
+    layout,
+    wasLost,
+    areFencesChecked,
+  };
 }
 
 function encodeKept({ token, ids }: KeptLedgers): Uint8Array {

@@ -2,10 +2,10 @@ import { runTask, type Task } from "../../../base/task.ts";
 import { mebibyte } from "../../../base/units.ts";
 import { asFault, rethrowBug } from "../../../io/faults.ts";
 import { counterIdMax, type IdBounds } from "../../metadata/ledger-ids.ts";
-import { type BookieId, hasEndedElsewhere } from "../../metadata/ledger-metadata.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import type { AddRequest, BookieRequest, WriteLacRequest } from "../../protocol/request.ts";
 import type { Status } from "../../protocol/status.ts";
+import { needsFence } from "../identity/lost-fences.ts";
 import type { MetadataGuard } from "../identity/metadata-guard.ts";
 
 /** Older ids are folded into a bound. */
@@ -17,15 +17,16 @@ type StoreRequest = AddRequest | WriteLacRequest;
 export interface Refusal {
   readonly status: Status;
   readonly why: string;
+  /** A recovery add is served all the same, after the ledger has been fenced. */
+  readonly sparesCopies?: boolean;
 }
 
 /** What a lookup has found: the request is refused, served after the ledger has been fenced, or served as usual. */
 export type Finding = Refusal | "needs-fence" | undefined;
 
 export interface CollectedLedgersOptions {
-  readonly id: BookieId;
-  readonly metadata: Pick<LedgerStore, "find" | "stat">;
-  readonly guard: Pick<MetadataGuard, "isVerified" | "cookieZxid">;
+  readonly metadata: Pick<LedgerStore, "find">;
+  readonly guard: Pick<MetadataGuard, "isVerified" | "mayHaveLostFences" | "enrolled">;
   readonly stored: ReadonlyMap<bigint, unknown>;
   /** The highest ids that the bookie may have stored before this start. */
   readonly highestIds: IdBounds;
@@ -34,6 +35,10 @@ export interface CollectedLedgersOptions {
 /** Each range has its own bound, so that one chosen id does not cost every later ledger a lookup. */
 function rangeOf(ledgerId: bigint): keyof IdBounds {
   return ledgerId <= counterIdMax ? "counted" : "chosen";
+}
+
+function isRecoveryAdd(request: StoreRequest): boolean {
+  return request.type === "add" && request.flag === "RECOVERY_ADD";
 }
 
 /**
@@ -48,7 +53,8 @@ function rangeOf(ledgerId: bigint): keyof IdBounds {
  * ledger again without its fence, and after a restart nothing would show that it was collected.
  *
  * An erased disk drops fences too. A rejoin restores those of the ledgers that name the bookie, but a ledger may have
- * been deleted or moved to other bookies since it was fenced here. So the bounds of such a bookie cover all older ledgers.
+ * been deleted or moved to other bookies since it was fenced here. No id is a bound then, because users may choose ids
+ * above the counter, so such a bookie looks up every ledger.
  */
 export class CollectedLedgers {
   private readonly options: CollectedLedgersOptions;
@@ -81,15 +87,15 @@ export class CollectedLedgers {
   doubtful(request: BookieRequest): StoreRequest | undefined {
     if (request.type !== "write-lac" && request.type !== "add") return undefined;
     const { ledgerId } = request;
-    const isStored = this.options.stored.has(ledgerId);
-    if (request.type === "add" && request.flag === "RECOVERY_ADD" && isStored) return undefined;
+    if (isRecoveryAdd(request) && this.options.stored.has(ledgerId)) return undefined;
     // A fence may have created the ledger during the lookup. Later requests must not overtake those that wait.
     return this.mayInclude(ledgerId) || this.waiting.has(ledgerId) ? request : undefined;
   }
 
   mayInclude(ledgerId: bigint): boolean {
     if (this.remembered.has(ledgerId)) return true;
-    return ledgerId <= this.bounds[rangeOf(ledgerId)] && !this.options.stored.has(ledgerId);
+    const { stored, guard } = this.options;
+    return !stored.has(ledgerId) && (ledgerId <= this.bounds[rangeOf(ledgerId)] || guard.mayHaveLostFences);
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
@@ -105,7 +111,8 @@ export class CollectedLedgers {
     this.waitingBytes += copy.body.length;
     queue.push((finding) => {
       this.waitingBytes -= copy.body.length;
-      done(copy, finding);
+      const isSpared = typeof finding === "object" && finding.sparesCopies === true && isRecoveryAdd(copy);
+      done(copy, isSpared ? "needs-fence" : finding);
     });
     if (queue.length > 1) return;
     this.waiting.set(ledgerId, queue);
@@ -117,37 +124,20 @@ export class CollectedLedgers {
   }
 
   private *findingFor(ledgerId: bigint): Task<Finding> {
-    try {
-      const found = yield* this.options.metadata.find(ledgerId);
-      // A new connection may lead to other metadata. A fence is final, but after EIO the writer replaces the bookie.
-      if (found === undefined && !this.options.guard.isVerified)
-        return { status: "EIO", why: "cannot check that it exists: the metadata is not verified" };
-      if (found === undefined) return { status: "EFENCED", why: "it has been deleted" };
-      const { metadata, createdIn = 0n } = found;
-      const hasEndedHere = metadata.state !== "OPEN" && createdIn < this.options.guard.cookieZxid;
-      // A newer ledger that names this bookie is not fenced, because its last copies may arrive after the close.
-      return hasEndedHere || hasEndedElsewhere(metadata, this.options.id) ? "needs-fence" : undefined;
-    } catch (error) {
-      const { code, message } = asFault(error);
-      // Only a znode that exists can deny access.
-      return code === "not-authorised"
-        ? yield* this.findingForProtected(ledgerId)
-        : { status: "EIO", why: `cannot check that it exists: ${message}` };
-    }
-  }
-
-  /** As in a rejoin, a ledger whose state is unknown is fenced if it is older than the disk. */
-  private *findingForProtected(ledgerId: bigint): Task<Finding> {
     const { metadata, guard } = this.options;
     try {
-      const stat = yield* metadata.stat(ledgerId);
-      if (stat === undefined) return { status: "EFENCED", why: "it has been deleted" };
-      return stat.createdIn < guard.cookieZxid ? "needs-fence" : undefined;
+      const found = yield* metadata.find(ledgerId);
+      // A new connection may lead to other metadata. A fence is final, but after EIO the writer replaces the bookie.
+      if (found === undefined && !guard.isVerified)
+        return { status: "EIO", why: "cannot check that it exists: the metadata is not verified" };
+      if (found === undefined) return { status: "EFENCED", why: "it has been deleted" };
+      return needsFence(found, guard.enrolled) ? "needs-fence" : undefined;
     } catch (error) {
       const { code, message } = asFault(error);
-      return code === "not-authorised"
-        ? undefined
-        : { status: "EIO", why: `cannot check its age: ${message}` };
+      if (code !== "not-authorised") return { status: "EIO", why: `cannot check that it exists: ${message}` };
+      // Only a znode that exists can deny access, so garbage collection has not dropped the fence.
+      if (!guard.mayHaveLostFences) return undefined;
+      return { status: "EIO", why: `cannot check that it is open: ${message}`, sparesCopies: true };
     }
   }
 

@@ -34,6 +34,8 @@ export class BookieMonitor {
   isLeaving = false;
   /** It has had a reason to distrust its metadata, so an operator may have accepted a restore. */
   mayBeRestored = false;
+  /** It has started with the watermark of an older release, so it may have checked its fences. */
+  wasUpgraded = false;
   /** The ledger whose znode it was last denied while it started. */
   protectedLedger: bigint | undefined;
   /** Orphans that an operator has told it to keep. */
@@ -62,13 +64,17 @@ export class BookieMonitor {
     const mayFenceItself = (ledgerId: bigint): boolean => {
       if (this.fencedByRejoin.has(ledgerId)) return true;
       const znode = this.znodeOf(ledgerId);
-      if (znode === undefined) return this.mayBeRestored || this.former.length > 0;
+      if (znode === undefined) return this.mayBeRestored || this.hadFormerDisk || this.wasUpgraded;
       return decodeLedgerMetadata(dataOf(znode)).state !== "OPEN";
     };
     // The probe's ledgers never have metadata. The bookie must accept those that it cannot have collected.
     const isDeleted = (ledgerId: bigint): boolean =>
       this.znodeOf(ledgerId) === undefined && (ledgerId <= this.doubtfulIdMax || this.isCollected(ledgerId));
     return new BookieModel(mayFenceItself, isDeleted);
+  }
+
+  get hadFormerDisk(): boolean {
+    return this.former.length > 0;
   }
 
   /** Whether it has ever stored the entry durably. */
@@ -175,7 +181,7 @@ export class BookieMonitor {
   private raiseDoubtfulIds({ collected }: Bookie): void {
     for (const { ledgers } of [this.model, ...this.former])
       for (const id of ledgers.keys()) if (id > this.doubtfulIdMax) this.doubtfulIdMax = id;
-    // It has no bound if it has started without a watermark, as after a crash before it saved the first one.
+    // It has no bound if it may have had another disk, or has started without a watermark.
     if (collected?.mayInclude(ledgerIdMax) === true) this.doubtfulIdMax = ledgerIdMax;
   }
 
@@ -207,7 +213,7 @@ export class BookieMonitor {
   }
 
   /** Whether a disk that it has lost had a fence that the ledger still needs. A restore may reopen a ledger. */
-  private hasLostFence(ledgerId: bigint): boolean {
+  hasLostFence(ledgerId: bigint): boolean {
     if (!this.former.some(({ ledgers }) => (ledgers.get(ledgerId)?.durable.fencedAt ?? never) < never))
       return false;
     if (this.mayBeRestored) return false;

@@ -1,0 +1,58 @@
+import { forEachConcurrently, type Task, wait } from "../../../base/task.ts";
+import type { ZnodeStat } from "../../../io/metadata.ts";
+import { LedgerFault } from "../../fault.ts";
+import { type BookieId, lastFragment } from "../../metadata/ledger-metadata.ts";
+import type { LedgerStore, VersionedMetadata } from "../../metadata/ledger-store.ts";
+import { findForRepair } from "../../repair/unreadable.ts";
+import type { EntryStore } from "../store/entry-store.ts";
+
+const readsInFlightMax = 128;
+
+/** A bookie on its current disk. */
+export interface EnrolledBookie {
+  readonly id: BookieId;
+  /** The zxid that created its cookie. An older ledger may have been fenced on a former disk. */
+  readonly cookieZxid: bigint;
+}
+
+/**
+ * Whether any bookie of the cluster may have had a former disk. Every release, and Apache's tools, delete a bookie's cookie
+ * before its id serves from another disk. They do not record whose cookie it was, but the parent znode counts the deletions.
+ * @throws MetadataFault
+ */
+export function* wasAnyCookieDeleted({ port, root }: LedgerStore): Task<boolean> {
+  const stat = yield* wait<ZnodeStat | undefined>((done) => port.exists(`${root}/cookies`, done));
+  return stat === undefined || stat.childrenVersion !== stat.childrenCount;
+}
+
+/** Whether a bookie that may have lost the ledger's fence must set it again. */
+export function needsFence({ metadata, createdIn = 0n }: VersionedMetadata, bookie: EnrolledBookie): boolean {
+  if (metadata.state === "OPEN") return false;
+  // A newer ledger that names this bookie is not fenced, because its last copies may arrive after the close.
+  return createdIn < bookie.cookieZxid || !lastFragment(metadata).bookies.includes(bookie.id);
+}
+
+/**
+ * Finds the stored ledgers whose fence may be lost. A salvage keeps entries without it, and releases up to 0.5 stored copies
+ * on a new disk without it.
+ * @throws MetadataFault
+ */
+export function* findUnfenced(
+  store: EntryStore,
+  ledgers: LedgerStore,
+  bookie: EnrolledBookie,
+): Task<bigint[]> {
+  const unfenced: bigint[] = [];
+  const candidates = [...store.ledgers.values()].filter(({ fenced }) => !fenced);
+  yield* forEachConcurrently(candidates, readsInFlightMax, function* ({ id }) {
+    try {
+      const found = yield* findForRepair(ledgers, id);
+      if (found === undefined || needsFence(found, bookie)) unfenced.push(id);
+    } catch (error) {
+      if (!(error instanceof LedgerFault)) throw error;
+      // As in a rejoin, a ledger whose metadata is unreadable is fenced.
+      unfenced.push(id);
+    }
+  });
+  return unfenced;
+}
