@@ -2931,6 +2931,7 @@ declare const occasionalFaults: {
   readonly crashDuringRestore: "a step of a metadata server's restore from a snapshot ends in a crash";
   readonly readOnlyBookie: "a bookie starts as read-only";
   readonly bookieWithoutBatches: "a bookie starts as one that accepts no batches of adds";
+  readonly oldWatermark: "a bookie starts with a watermark as release 0.5 wrote it";
   readonly startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode";
   readonly protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode";
   readonly backgroundBug: "a bookie starts, and its garbage collector throws a bug";

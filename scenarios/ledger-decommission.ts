@@ -16,5 +16,6 @@ export const ledgerDecommission: Scenario = ledgerScenario({
     pause: { min: 6 * second, max: 20 * second },
     decommission: { every: 2_500 * millisecond },
     diskAccident: { every: 0 },
+    oldWatermark: { oneIn: 2 },
   },
 });

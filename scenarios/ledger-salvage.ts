@@ -15,5 +15,6 @@ export const ledgerSalvage: Scenario = ledgerScenario({
     slowDisk: { min: 8 * second, max: 25 * second },
     salvage: { every: 2 * second },
     diskAccident: { every: 0 },
+    oldWatermark: { oneIn: 2 },
   },
 });

@@ -97,6 +97,7 @@ const occasionalFaults = {
   crashDuringRestore: "a step of a metadata server's restore from a snapshot ends in a crash",
   readOnlyBookie: "a bookie starts as read-only",
   bookieWithoutBatches: "a bookie starts as one that accepts no batches of adds",
+  oldWatermark: "a bookie starts with a watermark as release 0.5 wrote it",
   startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode",
   protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode",
   backgroundBug: "a bookie starts, and its garbage collector throws a bug",

@@ -22,6 +22,7 @@ import { JournalCrashes } from "./faults/journal-crashes.ts";
 import { LateAcknowledgements } from "./faults/late-acknowledgements.ts";
 import { LostRegistrations } from "./faults/lost-registrations.ts";
 import { MetadataAccidents } from "./faults/metadata-accidents.ts";
+import { OldWatermarks } from "./faults/old-watermarks.ts";
 import { ProtectedLedgers } from "./faults/protected-ledgers.ts";
 import { ReadErrors } from "./faults/read-errors.ts";
 import { SmallVolumes } from "./faults/small-volumes.ts";
@@ -149,6 +150,8 @@ class LedgerService implements SimService {
       ...[this.corruption, this.operator, this.salvages, this.volumes, this.accidents].filter(
         (one) => one !== undefined,
       ),
+      // A salvage takes precedence, because only one tool runs before a start.
+      new OldWatermarks(cluster),
     ];
     this.anonymous = has("anonymousBookies") ? new AnonymousBookies(cluster) : undefined;
     this.startProbe = () => void new BookieProbe(cluster, limits);

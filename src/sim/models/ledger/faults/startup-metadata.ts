@@ -10,6 +10,8 @@ import type { Workload } from "../workload/ledger-client.ts";
  *
  * - Its server is a follower that applies the format of the cluster only when it is synced.
  * - It has lost its disk, and may not read the znode of one closed ledger.
+ *
+ * While it serves, it may not read the znodes of the ledgers whose fences it has lost, as their writers return.
  */
 export class StartupMetadata implements BookieObserver {
   private readonly fault: ServiceFault;
@@ -20,7 +22,8 @@ export class StartupMetadata implements BookieObserver {
     this.fault = new ServiceFault(workload.cluster.world, "startupMetadata");
   }
 
-  booted({ metadata, monitor, clock }: BookieProcess): void {
+  booted(bookie: BookieProcess): void {
+    const { metadata, monitor, clock } = bookie;
     if (!this.fault.occurs()) return;
     const { registry } = this.workload;
     const closed = registry.ids.find((id) => registry.of(id)?.state === "CLOSED");
@@ -29,6 +32,12 @@ export class StartupMetadata implements BookieObserver {
       isSynced = true;
     });
     inject(metadata, "get", this.fault.kind, (get, path, done, watch) => {
+      if (this.deniesLookup(bookie, path)) {
+        this.fault.struck();
+        return clock.soon(() =>
+          done(new MetadataFault("not-authorised", path), undefined as unknown as Znode),
+        );
+      }
       const isProtected =
         monitor.isLost && closed !== undefined && path.endsWith(ledgerPath("hierarchical", closed));
       if (!isProtected && (isSynced || !path.endsWith("/INSTANCEID"))) return get(path, done, watch);
@@ -37,6 +46,13 @@ export class StartupMetadata implements BookieObserver {
       const fault = new MetadataFault(isProtected ? "not-authorised" : "no-node", path);
       clock.soon(() => done(fault, undefined as unknown as Znode));
     });
+  }
+
+  private deniesLookup({ node, monitor }: BookieProcess, path: string): boolean {
+    const { cluster, registry } = this.workload;
+    if (cluster.areFaultsOver || (node.bookie?.collected?.lookupsInFlight ?? 0) === 0) return false;
+    const ledgerId = cluster.ledgerAt(path);
+    return registry.of(ledgerId) !== undefined && monitor.hasLostFence(ledgerId);
   }
 
   refused({ monitor }: BookieProcess, error: Error): boolean {
