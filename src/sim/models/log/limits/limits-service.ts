@@ -9,6 +9,7 @@ import { coreNode } from "../core-node.ts";
 import { EvictedClients } from "./evicted-clients.ts";
 import { readImpatiently } from "./impatient-reader.ts";
 import { InterruptingClient } from "./interrupting-client.ts";
+import { appendUntilDeadline } from "./refused-client.ts";
 import { RudeClient } from "./rude-client.ts";
 import { guessSessions } from "./session-guesser.ts";
 import { appendWithoutSession } from "./sessionless-client.ts";
@@ -40,9 +41,7 @@ export const logAtItsLimits: CreateService = (world) => {
   const evicted = new EvictedClients(world, connect);
   const rude = new RudeClient(world.client(), nodes);
   const interrupting = new InterruptingClient(world, group, nodes);
-  let stopReading = (): void => undefined;
-  let stopGuessing = (): void => undefined;
-  let stopAppending = (): void => undefined;
+  let stops: readonly (() => void)[] = [];
   const trace = { detailed: false, emit: (): void => undefined };
   return {
     roles: {
@@ -59,22 +58,23 @@ export const logAtItsLimits: CreateService = (world) => {
       evicted.start();
       rude.start();
       interrupting.start();
-      stopGuessing = guessSessions(world, group, nodes);
-      stopReading = readImpatiently(
-        world,
-        connect(world.client()),
-        nodes.map(({ node }) => node),
-      );
-      stopAppending = appendWithoutSession(world, group, nodes);
+      stops = [
+        guessSessions(world, group, nodes),
+        readImpatiently(
+          world,
+          connect(world.client()),
+          nodes.map(({ node }) => node),
+        ),
+        appendWithoutSession(world, group, nodes),
+        appendUntilDeadline(world, group, nodes),
+      ];
     },
     finish: () => {
       sizes.finish();
       evicted.stop();
       rude.stop();
       interrupting.stop();
-      stopGuessing();
-      stopReading();
-      stopAppending();
+      for (const stop of stops) stop();
     },
     waitingFor: () => sizes.waitingFor(),
   };

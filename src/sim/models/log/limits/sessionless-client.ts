@@ -2,12 +2,12 @@ import type { GroupId } from "../../../../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import { Client } from "../../../../core/client/client.ts";
 import { clientConfig } from "../../../../core/client/client-config.ts";
-import { decodeRequest } from "../../../../core/commitlog/request-codec.ts";
-import { decodeResponse } from "../../../../core/commitlog/response-codec.ts";
+import type { ClientRequest, ClientResponse } from "../../../../core/commitlog/protocol.ts";
 import type { Network } from "../../../../core/io/network.ts";
 import type { ClientHost, MachineAddress } from "../../../engine/scenario.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
 import { decodePayload, encodePayload, payloadKeyOf, payloadName } from "../workload/payload.ts";
+import { observedNetwork } from "./observed-network.ts";
 
 const roundEvery: Micros = second;
 const appendsPerRound = 4;
@@ -87,8 +87,7 @@ function pacingResponses({ clock, network }: ClientHost): Network {
 function checkingResends(world: ServiceWorld, network: Network): Network {
   /** By payload: the request that may have appended it. Request ids are unique within a client. */
   const requests = new Map<number, number>();
-  const sent = (frame: Uint8Array): void => {
-    const request = decodeRequest(frame);
+  const sent = (request: ClientRequest): void => {
     if (request.type !== "append") return;
     for (const key of request.bodies.map(decodePayload)) {
       const earlier = requests.get(key);
@@ -102,34 +101,9 @@ function checkingResends(world: ServiceWorld, network: Network): Network {
       });
     }
   };
-  const received = (frame: Uint8Array): void => {
-    const response = decodeResponse(frame);
+  const received = (response: ClientResponse): void => {
     if (response.type !== "fault" || response.retry === "unknown") return;
     for (const [key, requestId] of requests) if (requestId === response.requestId) requests.delete(key);
   };
-  return {
-    listen: (address, accept, done) => network.listen(address, accept, done),
-    connect: (address, service, events) => {
-      const connection = network.connect(address, service, {
-        opened: () => events.opened(),
-        frame: (frame) => {
-          received(frame);
-          events.frame(frame);
-        },
-        drained: () => events.drained(),
-        closed: (reason) => events.closed(reason),
-      });
-      return {
-        send: (frame, rest = []) => {
-          // The connection takes ownership of the bytes.
-          const copy = Uint8Array.from([frame, ...rest].flatMap((part) => [...part]));
-          const isQueued = connection.send(frame, rest);
-          if (isQueued) sent(copy);
-          return isQueued;
-        },
-        queuedBytes: () => connection.queuedBytes(),
-        close: () => connection.close(),
-      };
-    },
-  };
+  return observedNetwork(network, { sent, received });
 }
