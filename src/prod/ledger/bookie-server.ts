@@ -88,6 +88,11 @@ export class BookieServer {
         report: () => this.report(),
       },
       {
+        fencesRestored: (ledgers) =>
+          logger.info(
+            "This bookie may have served from another disk, so it reads the metadata of each new ledger from now on. " +
+              `It has fenced its ledgers that are closed, deleted or have unreadable metadata (ledgers: ${ledgers}).`,
+          ),
         metadataProblem: (problem) =>
           problem === undefined
             ? logger.info("The metadata is verified again. Resuming.")

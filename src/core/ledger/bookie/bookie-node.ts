@@ -81,6 +81,8 @@ export interface BookieEvents extends AutoRecoveryEvents {
   /** A disk has passed the warning threshold, or is below it again. */
   shortOfSpace?(isShort: boolean): void;
   corruptionFound?(data: CorruptData): void;
+  /** The bookie may have had another disk, so it has fenced this many stored ledgers, and looks up every new one. */
+  fencesRestored?(ledgers: number): void;
   /** The metadata is foreign or was restored; undefined when it is verified again. */
   metadataProblem?(problem: string | undefined): void;
 }
@@ -293,6 +295,7 @@ export class BookieNode {
       ...{ ...ports, ...enrolment, id, root, directory, store, ledgers: autoRecovery.ledgers },
       cookie: yield* this.extraDirectories.updateCookie(),
       checked: () => this.metadataChecked(),
+      fencesRestored: (ledgers) => events.fencesRestored?.(ledgers),
       failed: (error) => store.fail(error),
     });
     this.guard = guard;

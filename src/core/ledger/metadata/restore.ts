@@ -81,6 +81,12 @@ export class RestoreRecords {
     return unlessMissing<void>((done) => this.metadata.remove(path, anyVersion, done));
   }
 
+  /** Whether any bookie has ever reported a restore. The parent znode outlives the reports. */
+  *wasEverReported(): Task<boolean> {
+    const path = `${this.root}/${reportsPath}`;
+    return (yield* wait<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined;
+  }
+
   /** @throws LogError wrong-version, malformed-frame. */
   *reports(): Task<ReadonlyMap<BookieId, RestoreReport>> {
     const reports = new Map<BookieId, RestoreReport>();

@@ -71,7 +71,12 @@ describe("a bookie that has collected a ledger", () => {
 
   it("keeps a writer's requests in order if a recovery creates the ledger during the lookup", () => {
     const [metadata, stored] = [{ find: () => wait(() => undefined) }, new Map()];
-    const collected = new CollectedLedgers({ metadata, stored, highestIds: { counted: 1n } });
+    const collected = new CollectedLedgers({
+      metadata,
+      stored,
+      guard: { areFencesChecked: true },
+      highestIds: { counted: 1n },
+    });
     const request = {
       type: "write-lac",
       ledgerId: 1n,

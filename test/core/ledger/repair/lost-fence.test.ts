@@ -11,6 +11,7 @@ import { namesBookie } from "#core/ledger/metadata/ledger-metadata";
 import { masterKeyOf } from "#core/ledger/protocol/digest";
 import { journal } from "#sim/models/ledger/bookies";
 import { type BookieHost, NodeCluster, password, root } from "../support/node-cluster.ts";
+import { Cluster, collectInterval, rounds } from "../support/switched-cluster.ts";
 
 const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
 const both = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
@@ -53,13 +54,13 @@ function deny({ metadata }: BookieHost, denied: string): void {
   }
 }
 
-/** The status of an add that re-replication sends. */
-function copyTo(cluster: NodeCluster, host: BookieHost, ledgerId: bigint): string {
+/** The status of an add, at one bookie. */
+function addTo(cluster: NodeCluster, host: BookieHost, ledgerId: bigint, flag?: "RECOVERY_ADD"): string {
   const body = new Uint8Array(32);
   viewOf(body).setBigInt64(0, ledgerId);
-  const masterKey = masterKeyOf(password);
-  const copy = { type: "add", ledgerId, entryId: 0, masterKey, body, flag: "RECOVERY_ADD" };
-  return cluster.call((done) => host.node.bookie.handle(copy, ({ status }) => done(undefined, status)));
+  viewOf(body).setBigInt64(8, 1n);
+  const add = { type: "add", ledgerId, entryId: 1, masterKey: masterKeyOf(password), body, flag };
+  return cluster.call((done) => host.node.bookie.handle(add, ({ status }) => done(undefined, status)));
 }
 
 /** Restarts a bookie with the watermark that version 0.5 would have written, which knows of no former disk. */
@@ -132,7 +133,7 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
     const { cluster, host, writer } = rig;
     decommissionAndErase(rig);
     awaitReady(cluster, host);
-    expect(copyTo(cluster, host, writer.ledgerId)).to.equal("EOK");
+    expect(addTo(cluster, host, writer.ledgerId, "RECOVERY_ADD")).to.equal("EOK");
     expect(() => cluster.append(writer)).to.throw("fenced");
   });
 
@@ -166,16 +167,51 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
     expect(() => cluster.append(writer)).to.throw("fenced");
   });
 
-  it("refuses the writer if it may not read the ledger's znode, but accepts a copy", () => {
+  it("refuses the writer if it may not read the ledger's znode, and a copy too", () => {
     const rig = recovered();
     const { cluster, host, writer } = rig;
     decommissionAndErase(rig);
     awaitReady(cluster, host);
     deny(host, cluster.store.pathOf(writer.ledgerId));
     expect(() => cluster.append(writer)).to.throw();
+    expect(addTo(cluster, host, writer.ledgerId, "RECOVERY_ADD")).to.equal("EIO");
     expect(host.node.entries.ledgers.has(writer.ledgerId)).to.equal(false);
-    expect(copyTo(cluster, host, writer.ledgerId)).to.equal("EOK");
-    expect(host.node.entries.ledgers.get(writer.ledgerId).fenced).to.equal(true);
+  });
+
+  it("refuses the writer if a restore of the metadata has dropped its cookie", () => {
+    const cluster = new Cluster();
+    const backup = cluster.ensemble.copy();
+    const host = cluster.addBookie({ collectInterval });
+    awaitReady(cluster, host);
+    let writer = cluster.create(single);
+    while (!namesBookie(cluster.stored(writer.ledgerId), host.id)) writer = cluster.create(single);
+    cluster.call((done) => cluster.client.open(writer.ledgerId, { password, recover: true }, done));
+    cluster.write("after the backup");
+    cluster.bookies.pop().kill();
+    cluster.switchTo(backup);
+    cluster.pass(rounds);
+    cluster.accept("delete");
+    host.restartWithNewDisk();
+    awaitReady(cluster, host);
+    expect(() => cluster.append(writer)).to.throw("fenced");
+  });
+
+  it("does not fence a live writer if its first start after an upgrade meets older metadata", () => {
+    const cluster = new Cluster();
+    const [host] = cluster.bookies;
+    host.restartWithNewDisk();
+    awaitReady(cluster, host);
+    const [current, backup] = [cluster.ensemble, cluster.ensemble.copy()];
+    const writer = cluster.create({ ackQuorumSize: 3 });
+    cluster.append(writer);
+    cluster.pass(second);
+    cluster.switchTo(backup);
+    upgrade(cluster, host);
+    cluster.pass(rounds);
+    expect(host.node.metadataProblem).to.include("restored");
+    cluster.switchTo(current);
+    awaitReady(cluster, host);
+    expect(cluster.append(writer)).to.equal(1);
   });
 
   it("lets the writer of an open ledger replace it if it may not read the ledger's znode", () => {
@@ -251,7 +287,7 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
 });
 
 describe("a bookie that an operator starts from a replaced disk", () => {
-  it("has the fences of its successor before the restore is accepted", () => {
+  it("refuses the writers that its successor has fenced, even before the restore is accepted", () => {
     const cluster = new NodeCluster(2);
     const [host] = cluster.bookies;
     const stored = cluster.create(both);
@@ -272,8 +308,8 @@ describe("a bookie that an operator starts from a replaced disk", () => {
     host.start();
     cluster.until(() => host.isServing, "a start");
     expect(host.node.metadataProblem).to.include("acceptrestore");
-    expect(host.node.entries.ledgers.get(stored.ledgerId).fenced).to.equal(true);
-    expect(host.node.bookie.collected.mayInclude(unknown.ledgerId)).to.equal(true);
+    const statuses = [stored, unknown].map(({ ledgerId }) => addTo(cluster, host, ledgerId));
+    expect(statuses).to.deep.equal(["EFENCED", "EREADONLY"]);
   });
 });
 

@@ -3,6 +3,7 @@ import type { ZnodeStat } from "../../../io/metadata.ts";
 import { LedgerFault } from "../../fault.ts";
 import { type BookieId, lastFragment } from "../../metadata/ledger-metadata.ts";
 import type { LedgerStore, VersionedMetadata } from "../../metadata/ledger-store.ts";
+import { RestoreRecords } from "../../metadata/restore.ts";
 import { findForRepair } from "../../repair/unreadable.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 
@@ -16,13 +17,15 @@ export interface EnrolledBookie {
 }
 
 /**
- * Whether any bookie of the cluster may have had a former disk. Every release, and Apache's tools, delete a bookie's cookie
- * before its id serves from another disk. They do not record whose cookie it was, but the parent znode counts the deletions.
+ * Whether the cluster has lost any cookie, so that a bookie may have had a former disk. Every release, and Apache's tools,
+ * delete a bookie's cookie before its id serves from another disk. They do not record whose cookie it was, but the parent
+ * znode counts the deletions. A restore of the metadata drops cookies without counting them.
  * @throws MetadataFault
  */
-export function* wasAnyCookieDeleted({ port, root }: LedgerStore): Task<boolean> {
+export function* mayHaveLostCookies({ port, root }: LedgerStore): Task<boolean> {
   const stat = yield* wait<ZnodeStat | undefined>((done) => port.exists(`${root}/cookies`, done));
-  return stat === undefined || stat.childrenVersion !== stat.childrenCount;
+  if (stat === undefined || stat.childrenVersion !== stat.childrenCount) return true;
+  return yield* new RestoreRecords(port, root).wasEverReported();
 }
 
 /** Whether a bookie that may have lost the ledger's fence must set it again. */
@@ -33,8 +36,8 @@ export function needsFence({ metadata, createdIn = 0n }: VersionedMetadata, book
 }
 
 /**
- * Finds the stored ledgers whose fence may be lost. A salvage keeps entries without it, and releases up to 0.5 stored copies
- * on a new disk without it.
+ * Finds the stored ledgers whose fence may be lost. A salvage keeps entries without it, a replaced disk lacks the
+ * fences of its successor, and releases up to 0.5 stored copies on a new disk without it.
  * @throws MetadataFault
  */
 export function* findUnfenced(

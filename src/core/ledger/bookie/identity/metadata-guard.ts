@@ -10,7 +10,7 @@ import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import { saveCookieZxid } from "./identity.ts";
-import { type EnrolledBookie, findUnfenced, wasAnyCookieDeleted } from "./lost-fences.ts";
+import { type EnrolledBookie, findUnfenced, mayHaveLostCookies } from "./lost-fences.ts";
 import { type Expectation, readEvidence, type Verdict, verifyMetadata } from "./metadata-verdict.ts";
 import { fenceAll, reportOf, type Survey, survey } from "./restore-survey.ts";
 import { noneKept, type Watermark, WatermarkFile } from "./watermark.ts";
@@ -34,6 +34,8 @@ export interface GuardOptions extends TaskPorts, Pick<Expectation, "id" | "root"
   readonly cookie: Uint8Array;
   /** Called after each check. */
   checked(): void;
+  /** The bookie may have lost fences, and has set this many again. */
+  fencesRestored(ledgers: number): void;
   /** The watermark cannot be written. */
   failed(error: Error): void;
 }
@@ -48,6 +50,8 @@ export interface GuardOptions extends TaskPorts, Pick<Expectation, "id" | "root"
  * lasts until an operator accepts the restore or the current metadata comes back.
  */
 export class MetadataGuard {
+  /** Whether every stored ledger is known to have its fence. Only verified metadata can establish that. */
+  areFencesChecked = false;
   private readonly options: GuardOptions;
   private readonly file: WatermarkFile;
   private readonly records: RestoreRecords;
@@ -64,7 +68,6 @@ export class MetadataGuard {
   private highestLedgerId = -1n;
   private highestChosenId = -1n;
   private wasLost = false;
-  private areFencesChecked = false;
   /** The journal record that created the newest ledger. */
   private newestLedgerIndex = -1;
   private confirmations: Done<boolean>[] = [];
@@ -156,12 +159,12 @@ export class MetadataGuard {
 
   /**
    * Finds out whether the bookie may have lost fences, and restores those of the ledgers that it stores. It runs for a new
-   * disk, and after a salvage, an upgrade or `restorecookie`. Only a check against verified metadata is final.
+   * disk, and after a salvage, an upgrade or `restorecookie`.
    */
   private *checkFences(): Task<void> {
-    if (this.areFencesChecked || this.last.state === "foreign") return;
+    if (this.areFencesChecked || this.last.state !== "verified") return;
     const { store, ledgers } = this.options;
-    const wasLost = this.wasLost || (yield* wasAnyCookieDeleted(ledgers));
+    const wasLost = this.wasLost || (yield* mayHaveLostCookies(ledgers));
     const unfenced = wasLost ? yield* findUnfenced(store, ledgers, this.enrolled) : [];
     this.checkRunning();
     if (!this.isCurrent) {
@@ -171,7 +174,8 @@ export class MetadataGuard {
     }
     yield* fenceAll(store, unfenced);
     this.wasLost = wasLost;
-    this.areFencesChecked = this.last.state === "verified";
+    this.areFencesChecked = true;
+    if (wasLost) this.options.fencesRestored(unfenced.length);
   }
 
   /** Call when the bookie starts to store a new ledger. */
@@ -217,7 +221,7 @@ export class MetadataGuard {
   private *step(isFullCheck: boolean): Task<void> {
     if (isFullCheck || !this.isVerified) yield* this.verify();
     if (this.last.state === "restored") yield* this.awaitDecision(this.last.cookie);
-    if (this.last.state === "verified") yield* this.checkFences();
+    yield* this.checkFences();
     if (this.last.state !== "verified") return;
     yield* this.advance(this.last.cookie);
     if (isFullCheck) yield* this.releaseKept();

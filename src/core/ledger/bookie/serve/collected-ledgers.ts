@@ -17,8 +17,6 @@ type StoreRequest = AddRequest | WriteLacRequest;
 export interface Refusal {
   readonly status: Status;
   readonly why: string;
-  /** A recovery add is served all the same, after the ledger has been fenced. */
-  readonly sparesCopies?: boolean;
 }
 
 /** What a lookup has found: the request is refused, served after the ledger has been fenced, or served as usual. */
@@ -26,7 +24,7 @@ export type Finding = Refusal | "needs-fence" | undefined;
 
 export interface CollectedLedgersOptions {
   readonly metadata: Pick<LedgerStore, "find">;
-  readonly guard: Pick<MetadataGuard, "isVerified" | "mayHaveLostFences" | "enrolled">;
+  readonly guard: Pick<MetadataGuard, "isVerified" | "areFencesChecked" | "mayHaveLostFences" | "enrolled">;
   readonly stored: ReadonlyMap<bigint, unknown>;
   /** The highest ids that the bookie may have stored before this start. */
   readonly highestIds: IdBounds;
@@ -35,10 +33,6 @@ export interface CollectedLedgersOptions {
 /** Each range has its own bound, so that one chosen id does not cost every later ledger a lookup. */
 function rangeOf(ledgerId: bigint): keyof IdBounds {
   return ledgerId <= counterIdMax ? "counted" : "chosen";
-}
-
-function isRecoveryAdd(request: StoreRequest): boolean {
-  return request.type === "add" && request.flag === "RECOVERY_ADD";
 }
 
 /**
@@ -87,7 +81,8 @@ export class CollectedLedgers {
   doubtful(request: BookieRequest): StoreRequest | undefined {
     if (request.type !== "write-lac" && request.type !== "add") return undefined;
     const { ledgerId } = request;
-    if (isRecoveryAdd(request) && this.options.stored.has(ledgerId)) return undefined;
+    const isStored = this.options.stored.has(ledgerId);
+    if (request.type === "add" && request.flag === "RECOVERY_ADD" && isStored) return undefined;
     // A fence may have created the ledger during the lookup. Later requests must not overtake those that wait.
     return this.mayInclude(ledgerId) || this.waiting.has(ledgerId) ? request : undefined;
   }
@@ -95,7 +90,8 @@ export class CollectedLedgers {
   mayInclude(ledgerId: bigint): boolean {
     if (this.remembered.has(ledgerId)) return true;
     const { stored, guard } = this.options;
-    return !stored.has(ledgerId) && (ledgerId <= this.bounds[rangeOf(ledgerId)] || guard.mayHaveLostFences);
+    if (stored.has(ledgerId)) return !guard.areFencesChecked;
+    return ledgerId <= this.bounds[rangeOf(ledgerId)] || guard.mayHaveLostFences;
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
@@ -111,8 +107,7 @@ export class CollectedLedgers {
     this.waitingBytes += copy.body.length;
     queue.push((finding) => {
       this.waitingBytes -= copy.body.length;
-      const isSpared = typeof finding === "object" && finding.sparesCopies === true && isRecoveryAdd(copy);
-      done(copy, isSpared ? "needs-fence" : finding);
+      done(copy, finding);
     });
     if (queue.length > 1) return;
     this.waiting.set(ledgerId, queue);
@@ -137,7 +132,7 @@ export class CollectedLedgers {
       if (code !== "not-authorised") return { status: "EIO", why: `cannot check that it exists: ${message}` };
       // Only a znode that exists can deny access, so garbage collection has not dropped the fence.
       if (!guard.mayHaveLostFences) return undefined;
-      return { status: "EIO", why: `cannot check that it is open: ${message}`, sparesCopies: true };
+      return { status: "EIO", why: `cannot check that it is open: ${message}` };
     }
   }
 
