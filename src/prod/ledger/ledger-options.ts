@@ -44,7 +44,10 @@ export interface CreateLedgerOptions extends CallOptions {
   readonly customMetadata?:
     | { readonly [name: string]: string | Uint8Array }
     | ReadonlyMap<string, string | Uint8Array>;
-  /** An explicit ledger id. By default the cluster assigns the next one. */
+  /**
+   * An explicit ledger id. By default the cluster assigns the next one. Do not reuse the id of a deleted ledger while its
+   * writer may still run: bookies cannot distinguish the two writers.
+   */
   readonly ledgerId?: bigint | number;
   /** The caller assigns entry ids with `append(data, { entryId })`, in any order. */
   readonly ownEntryIds?: boolean;
