@@ -16,7 +16,7 @@ import { Evacuation, type EvacuationOptions, type Progress } from "./evacuation.
 
 /** Longer than the registration of a killed bookie usually lasts. */
 export const readOnlyWithin: Micros = 40 * second;
-/** A client that picked the bookie just before it became read-only has recorded that by then. */
+/** A writer that picked the bookie just before it became read-only has usually recorded that by then. */
 const settleDelay: Micros = second;
 
 export type DecommissionOptions = Omit<EvacuationOptions, "ledgerId" | "skipsOpen">;
@@ -78,7 +78,7 @@ function* obstacleTo(
   if (other !== undefined)
     return `${other} is being decommissioned. Finish that first, or cancel it with \`decommissionbookie -cancel -bookieid ${other}\``;
   if ((yield* evacuation.awaitReadOnly(readOnlyWithin)) === undefined) return undefined;
-  return `${id} is still writable. Stop it or restart it in read-only mode: Apache's bookies and earlier versions do not switch automatically`;
+  return `${id} is still writable. Stop it or restart it in read-only mode: a bookie does not switch automatically if it is Apache's or of an earlier version, or cannot reach the metadata`;
 }
 
 function refusal(text: string): LedgerFault {

@@ -122,16 +122,28 @@ export class Evacuation {
       }
   }
 
-  /** Waits until none of the bookies is registered as writable. @returns one that still is after `patience`. */
+  /** Waits until none of the bookies is writable. @returns one that still is after `patience`. */
   *awaitReadOnly(patience: Micros): Task<BookieId | undefined> {
-    const { clock, store } = this.context;
+    const { clock } = this.context;
     const until = clock.monotonic() + patience;
     for (;;) {
-      const { writable } = yield* bookieIds(store.port, store.root);
-      const found = this.bookies.find((bookie) => writable.includes(bookie));
+      const found = yield* this.findWritable();
       if (found === undefined || clock.monotonic() >= until) return found;
       yield* pause(clock, retryDelay / 4);
     }
+  }
+
+  private *findWritable(): Task<BookieId | undefined> {
+    const { store } = this.context;
+    const { writable, readOnly } = yield* bookieIds(store.port, store.root);
+    for (const bookie of this.bookies) {
+      if (writable.includes(bookie)) return bookie;
+      if (readOnly.includes(bookie)) continue;
+      // A bookie that is cut off from the metadata loses its registration, but still accepts writers. A force stores nothing.
+      const response = yield* callBookie(this.context, bookie, { type: "force", ledgerId: 0n });
+      if (response?.status === "EOK") return bookie;
+    }
+    return undefined;
   }
 
   /**

@@ -8,6 +8,7 @@ import { LedgerFault } from "../fault.ts";
 import { checkWrittenBack } from "../invariants.ts";
 import { type Fragment, type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
+import { stillWritable } from "../metadata/registration.ts";
 import { decodeEntry, type Entry } from "../protocol/entry.ts";
 import { lastEntry } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
@@ -216,11 +217,11 @@ class Recovery {
     const { fragments } = this;
     const closed: LedgerMetadata = { ...metadata, state: "CLOSED", lastEntryId, length, fragments };
     try {
-      return yield* store.write(ledgerId, closed, version);
+      return yield* store.write(ledgerId, closed, version, stillWritable(store.root, metadata, closed));
     } catch (error) {
-      if (!isMetadataFault(error, "bad-version")) throw error;
+      if (!isMetadataFault(error, "bad-version") && !isMetadataFault(error, "no-node")) throw error;
     }
-    // Another recovery finished first, or re-replication replaced a lost bookie in the meantime.
+    // Another recovery finished first, re-replication replaced a lost bookie, or a replacement is no longer writable.
     const found = yield* store.read(ledgerId);
     if (isClosed(found.metadata)) return found;
     return yield* new Recovery(this.context, this.keys, found).run();

@@ -1,8 +1,15 @@
 import { type Task, wait } from "../../base/task.ts";
-import { isMetadataFault, type Metadata, type Watch, type Znode } from "../../io/metadata.ts";
+import {
+  anyVersion,
+  isMetadataFault,
+  type Metadata,
+  type MetadataOperation,
+  type Watch,
+  type Znode,
+} from "../../io/metadata.ts";
 import { integer, type MessageType, message, optional, repeated, text } from "../protocol/protobuf.ts";
 import { ProtoReader, ProtoWriter } from "../protocol/protobuf-bytes.ts";
-import type { BookieId } from "./ledger-metadata.ts";
+import { type BookieId, type LedgerMetadata, namesBookie } from "./ledger-metadata.ts";
 
 /**
  * A bookie registers with an ephemeral znode at `available/ID` or `available/readonly/ID`, which lists the
@@ -97,6 +104,20 @@ export function* bookieIds(
     if (!isMetadataFault(fault, "no-node")) throw fault;
   }
   return { writable, readOnly: readOnly.filter((id) => !writable.includes(id)) };
+}
+
+/**
+ * Conditions for a change of a ledger's metadata that records copies on further bookies: each is still registered as
+ * writable. A decommissioning looks for its bookie's ledgers once that registration has ended, and would miss a later change.
+ */
+export function stillWritable(
+  root: string,
+  before: LedgerMetadata,
+  after: LedgerMetadata,
+): MetadataOperation[] {
+  return [...new Set(after.fragments.flatMap(({ bookies }) => bookies))]
+    .filter((id) => !namesBookie(before, id))
+    .map((id) => ({ type: "check", path: `${root}/available/${id}`, version: anyVersion }));
 }
 
 /** @returns undefined if the bookie is not registered. */

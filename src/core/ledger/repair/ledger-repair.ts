@@ -16,6 +16,7 @@ import {
   lastFragment,
 } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
+import { stillWritable } from "../metadata/registration.ts";
 import { digestOf, masterKeyOf } from "../protocol/digest.ts";
 import {
   copyShare,
@@ -371,8 +372,10 @@ class LedgerRepair {
     const fragments = metadata.fragments.map((fragment, position) =>
       position === at ? { ...fragment, bookies: ensemble.with(share.index, replacement) } : fragment,
     );
+    const changed = { ...metadata, fragments };
+    const conditions = [...stillLocked, ...stillWritable(store.root, metadata, changed)];
     try {
-      const written = yield* store.write(ledgerId, { ...metadata, fragments }, version, stillLocked);
+      const written = yield* store.write(ledgerId, changed, version, conditions);
       this.current = { ...this.current, ...written };
       return true;
     } catch (error) {

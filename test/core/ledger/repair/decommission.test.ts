@@ -1,12 +1,16 @@
 import { expect } from "chai";
-import { runTask } from "#core/base/task";
+import { runTask, wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { MetadataFault } from "#core/io/metadata";
 import { enrolledBookies } from "#core/ledger/admin/cookies";
 import { decommission } from "#core/ledger/admin/decommission";
+import { Evacuation } from "#core/ledger/admin/evacuation";
+import { recoverLedger } from "#core/ledger/client/recovery";
 import { namesBookie } from "#core/ledger/metadata/ledger-metadata";
+import { LedgerStore } from "#core/ledger/metadata/ledger-store";
 import { bookieIds } from "#core/ledger/metadata/registration";
-import { decommissioningPath, setSwitch } from "#core/ledger/metadata/switches";
+import { autoRecoveryDisabledPath, decommissioningPath, setSwitch } from "#core/ledger/metadata/switches";
+import { keysOf } from "#core/ledger/repair/ledger-repair";
 import { NodeCluster, root } from "../support/node-cluster.ts";
 
 const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
@@ -15,7 +19,62 @@ const writable = (cluster) => cluster.run(bookieIds(cluster.session, root)).writ
 const hostOf = (cluster, ledgerId) =>
   cluster.bookies.find(({ id }) => id === cluster.stored(ledgerId).fragments[0].bookies[0]);
 
+/** Holds the first write that would make the ledger name the bookie. */
+function holdWrite(store, ledgerId, bookie) {
+  const write = store.write.bind(store);
+  const held = { release: undefined };
+  store.write = function* (id, metadata, ...rest) {
+    if (id === ledgerId && held.release === undefined && namesBookie(metadata, bookie))
+      yield* wait((done) => {
+        held.release = () => done(undefined, undefined);
+      });
+    return yield* write(id, metadata, ...rest);
+  };
+  return held;
+}
+
 describe("decommissioning", () => {
+  for (const what of ["recovery", "repair"])
+    it(`is not undone by a ${what} that has copied entries to the bookie, but records that later`, () => {
+      const cluster = new NodeCluster(2);
+      cluster.run(setSwitch(cluster.session, root, autoRecoveryDisabledPath, true));
+      const writer = cluster.create({ ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 });
+      const { ledgerId } = writer;
+      cluster.append(writer);
+      if (what === "repair") cluster.call((done) => writer.close(done));
+      const [lost] = cluster.bookies;
+      lost.kill();
+      const leaving = cluster.addBookie();
+      cluster.pass(5 * second);
+      const context = { ...cluster.context, store: new LedgerStore(cluster.session, root, "hierarchical") };
+      const held = holdWrite(context.store, ledgerId, leaving.id);
+      const keys = keysOf(ledgerId, cluster.stored(ledgerId));
+      const task =
+        what === "repair"
+          ? new Evacuation(context, [lost.id], options).run(new Map())
+          : recoverLedger(context, keys, cluster.run(cluster.store.read(ledgerId)));
+      const outcomes = [];
+      runTask(task, (error) => outcomes.push(error));
+      cluster.until(() => held.release !== undefined, "the write");
+      const spare = cluster.addBookie();
+      expect(cluster.run(decommission(cluster.context, leaving.id, options)).remaining.size).to.equal(0);
+      held.release();
+      cluster.until(() => outcomes.length > 0, `the end of the ${what}`);
+      expect(outcomes).to.deep.equal([undefined]);
+      expect(namesBookie(cluster.stored(ledgerId), leaving.id)).to.equal(false);
+      expect(spare.entryIds(ledgerId)).to.deep.equal([0]);
+    });
+
+  it("is refused while the bookie accepts writes, although it has lost its registration", () => {
+    const cluster = new NodeCluster(2);
+    const [leaving] = cluster.bookies;
+    leaving.metadata.partitioned = true;
+    cluster.until(() => !writable(cluster).includes(leaving.id), "the end of its session");
+    expect(() => cluster.run(decommission(cluster.context, leaving.id, options))).to.throw("still writable");
+    leaving.kill();
+    expect(cluster.run(decommission(cluster.context, leaving.id, options)).remaining.size).to.equal(0);
+  });
+
   it("moves even single copies off a running bookie, and fences only idle writers", () => {
     const cluster = new NodeCluster(3);
     const [busy, idle] = [cluster.create(), cluster.create()];

@@ -11,7 +11,6 @@ import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
 import { waitingForWriter } from "../../../../core/ledger/repair/open-ledgers.ts";
-import { observe } from "../../../engine/hook.ts";
 import { brokenPrecondition } from "../../../engine/precondition.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
 import type { FileChange } from "../../../world/file-change.ts";
@@ -19,6 +18,7 @@ import { type BookieObserver, type BookieProcess, repair } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import { never } from "../model/bookie-state.ts";
 import type { EntryRef, LedgerRegistry } from "../model/ledger-registry.ts";
+import { observeSets } from "../rules/metadata-rules.ts";
 
 /** An auditor may be paused between its decision and its write. */
 const decisionAgeMax: Micros = 10 * second;
@@ -213,11 +213,7 @@ export class RepairMonitor implements BookieObserver {
           this.replaces(bookie.id, ledgerId, written);
       }
     };
-    observe(metadata, "multi", (_call, operations) => {
-      for (const operation of operations)
-        if (operation.type === "set") writing(operation.path, operation.data, operation.version);
-    });
-    observe(metadata, "set", (_call, path, data, version) => writing(path, data, version));
+    observeSets(metadata, writing);
   }
 
   serving({ id, node, monitor }: BookieProcess): void {

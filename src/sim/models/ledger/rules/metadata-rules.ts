@@ -35,6 +35,18 @@ export function metadataRule<T extends Type>(
   return { type, paths, checker, check: check as MetadataRule["check"] };
 }
 
+/** Calls `observer` for each change of a znode's data that a process requests, alone or in a multi. */
+export function observeSets(
+  metadata: Metadata,
+  observer: (path: string, data: Uint8Array, version: number) => void,
+): void {
+  observe(metadata, "set", (_call, path, data, version) => observer(path, data, version));
+  observe(metadata, "multi", (_call, operations) => {
+    for (const operation of operations)
+      if (operation.type === "set") observer(operation.path, operation.data, operation.version);
+  });
+}
+
 /** Checks each write of a process against all rules that match it, when the process requests it. */
 export function watchMetadata(
   report: Report,

@@ -2,12 +2,12 @@ import { type LedgerMetadata, lastFragment } from "../../../../core/ledger/metad
 import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-codec.ts";
 import { lastEntry } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
-import { observe } from "../../../engine/hook.ts";
 import { listOrNone } from "../../../engine/precondition.ts";
 import { headerOf } from "../model/bookie-state.ts";
 import { bookiesOf } from "../model/ledger-registry.ts";
 import type { ClientRequestObserver, SentRequest } from "../monitor/client-requests.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
+import { observeSets } from "./metadata-rules.ts";
 
 /**
  * What a recovery must have established before it closes a ledger. Each entry that it does not know to be confirmed
@@ -24,7 +24,7 @@ export class WriteBackRules implements ClientRequestObserver {
   constructor(client: SimLedgerClient) {
     this.client = client;
     const { metadata, workload } = client;
-    observe(metadata, "set", (_call, path, data, version) => {
+    observeSets(metadata, (path, data, version) => {
       const ledgerId = workload.cluster.ledgerAt(path);
       const before = workload.registry.of(ledgerId);
       if (before?.state === "IN_RECOVERY" && workload.cluster.ensemble.view(path)?.znode.version === version)
