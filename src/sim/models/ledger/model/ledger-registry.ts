@@ -1,7 +1,12 @@
 import type { Micros } from "../../../../core/base/units.ts";
 import type { CreateLedger } from "../../../../core/ledger/client/ledgers.ts";
 import { ledgerName } from "../../../../core/ledger/events.ts";
-import type { BookieId, Fragment, LedgerMetadata } from "../../../../core/ledger/metadata/ledger-metadata.ts";
+import {
+  type BookieId,
+  type Fragment,
+  type LedgerMetadata,
+  namesBookie,
+} from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdOf } from "../../../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-codec.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
@@ -175,6 +180,7 @@ export class LedgerRegistry {
       this.fail("closed-ledger-stays", ledgerId, `changed from ${end(before)} to ${end(now)}`);
     this.watches.get(ledgerId)?.(now, before);
     if (isMoved) this.checkMoved(ledgerId, now, before);
+    if (isMoved && now.state !== "OPEN") this.checkWritable(ledgerId, now, before);
     if (before.state !== now.state || isMoved)
       for (let entryId = 0; entryId < settledEnd(now); entryId++) this.checkStored(ledgerId, entryId);
   }
@@ -205,6 +211,18 @@ export class LedgerRegistry {
         this.onMoved(bookie, { ledgerId, entryId });
       }
     }
+  }
+
+  /** A decommissioning would miss copies that are recorded after their bookie has ceased to be writable. */
+  private checkWritable(ledgerId: bigint, now: LedgerMetadata, before: LedgerMetadata): void {
+    const { ensemble, root } = this.cluster;
+    for (const bookie of now.fragments.flatMap(({ bookies }) => bookies))
+      if (!namesBookie(before, bookie) && ensemble.view(`${root}/available/${bookie}`) === undefined)
+        this.fail(
+          "decommissioned-holds-nothing",
+          ledgerId,
+          `places copies on ${bookie}, which is not writable`,
+        );
   }
 
   /** Checks that an ack quorum of the bookies where readers look for the entry has acknowledged it. */
