@@ -121,6 +121,9 @@ export class SimEnsemble implements EnsembleView {
   write(session: bigint, write: Write): Outcome {
     const transaction = this.begin(session);
     const outcome = transaction.run(write);
+    // A new ACL triggers no watch, so it is not among the transaction's changes.
+    if (write.op === "setACL" && write.path !== null && !isRefused(outcome))
+      this.recent?.add(write.path, this.zxid, this.world.scheduler.now);
     this.notifyChanges(transaction);
     return outcome;
   }

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import type { MetadataFault, SessionState } from "#core/io/metadata";
+import { openAcl } from "#core/metadata/acl";
 import { faultFreeEnsemble, SimEnsemble } from "#sim/models/metadata/ensemble";
 import { SimMetadata } from "#sim/models/metadata/sim-metadata";
 import type { World } from "#sim/world/world";
@@ -15,6 +16,18 @@ function worldOf(seed: number, breakEvery: number): { world: World; ensemble: Si
 }
 
 describe("the simulated ensemble", () => {
+  it("shows a lagging client an ACL exactly from the transaction that has set it", () => {
+    const { ensemble } = worldOf(1, 0);
+    ensemble.lagBy(second);
+    const acl = [...openAcl, { perms: 1, id: { scheme: "ip", id: "10.1.1.1" } }];
+    ensemble.write(0n, { op: "create", path: "/n", data: nothing, acl: openAcl, flags: 0 });
+    ensemble.write(0n, { op: "setACL", path: "/n", acl, version: 0 });
+    const zxid = ensemble.lastZxid;
+    ensemble.write(0n, { op: "setData", path: "/n", data: nothing, version: 0 });
+    const seen = [zxid - 1, zxid].map((seenZxid) => ensemble.viewAfter(seenZxid).view("/n").znode.acl);
+    expect(seen).to.deep.equal([openAcl, acl]);
+  });
+
   it("loses responses to writes that did and did not take effect, and nothing else", () => {
     const seen = { applied: 0, dropped: 0 };
     fc.assert(
