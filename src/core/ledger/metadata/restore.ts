@@ -12,6 +12,7 @@ import {
 import { advanceLedgerIds, createBelow } from "./ledger-ids.ts";
 import type { BookieId } from "./ledger-metadata.ts";
 import { bookieIds } from "./registration.ts";
+import { isSwitchSet } from "./switches.ts";
 import { unlessMissing } from "./unless-missing.ts";
 
 /** Apache BookKeeper does not look for ledgers below `underreplication`. */
@@ -82,9 +83,8 @@ export class RestoreRecords {
   }
 
   /** Whether any bookie has ever reported a restore. The parent znode outlives the reports. */
-  *wasEverReported(): Task<boolean> {
-    const path = `${this.root}/${reportsPath}`;
-    return (yield* wait<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined;
+  wasEverReported(): Task<boolean> {
+    return isSwitchSet(this.metadata, this.root, reportsPath);
   }
 
   /** @throws LogError wrong-version, malformed-frame. */

@@ -1,4 +1,4 @@
-import { MetadataFault, type Znode } from "../../../../core/io/metadata.ts";
+import { MetadataFault, type MetadataFaultCode, type Znode } from "../../../../core/io/metadata.ts";
 import { ledgerPath } from "../../../../core/ledger/metadata/ledger-path.ts";
 import { inject, observe } from "../../../engine/hook.ts";
 import { ServiceFault } from "../../../engine/service-fault.ts";
@@ -32,19 +32,17 @@ export class StartupMetadata implements BookieObserver {
       isSynced = true;
     });
     inject(metadata, "get", this.fault.kind, (get, path, done, watch) => {
-      if (this.deniesLookup(bookie, path)) {
+      const fail = (code: MetadataFaultCode): void => {
         this.fault.struck();
-        return clock.soon(() =>
-          done(new MetadataFault("not-authorised", path), undefined as unknown as Znode),
-        );
+        clock.soon(() => done(new MetadataFault(code, path), undefined as unknown as Znode));
+      };
+      if (this.deniesLookup(bookie, path)) return fail("not-authorised");
+      if (monitor.isLost && closed !== undefined && path.endsWith(ledgerPath("hierarchical", closed))) {
+        monitor.protectedLedger = closed;
+        return fail("not-authorised");
       }
-      const isProtected =
-        monitor.isLost && closed !== undefined && path.endsWith(ledgerPath("hierarchical", closed));
-      if (!isProtected && (isSynced || !path.endsWith("/INSTANCEID"))) return get(path, done, watch);
-      if (isProtected) monitor.protectedLedger = closed;
-      this.fault.struck();
-      const fault = new MetadataFault(isProtected ? "not-authorised" : "no-node", path);
-      clock.soon(() => done(fault, undefined as unknown as Znode));
+      if (!isSynced && path.endsWith("/INSTANCEID")) return fail("no-node");
+      get(path, done, watch);
     });
   }
 
