@@ -3,7 +3,7 @@ import { QuorumlogError, type Retry } from "../base/errors.ts";
 /** The error codes of a ledger client. */
 export type LedgerFaultCode =
   | "no-such-ledger"
-  /** The id that the caller chose is taken. */
+  /** The id that the caller chose belongs to another ledger, which may have been deleted. */
   | "ledger-exists"
   /**
    * Another client has recovered the ledger or is recovering it. An append that was in flight may or may not

@@ -76,6 +76,7 @@ export function* createLedger(
         password,
         customMetadata,
         ledgerId,
+        isAllocated: true,
         ownEntryIds: false,
         deferredSync: false,
         allowsAbsentBookies: true,

@@ -45,8 +45,8 @@ export interface CreateLedgerOptions extends CallOptions {
     | { readonly [name: string]: string | Uint8Array }
     | ReadonlyMap<string, string | Uint8Array>;
   /**
-   * An explicit ledger id. By default the cluster assigns the next one. Do not reuse the id of a deleted ledger while its
-   * writer may still run: bookies cannot distinguish the two writers.
+   * An explicit ledger id. By default the cluster assigns the next one. An id that has been used or assigned before is
+   * refused with `ledger-exists`, even if its ledger was deleted.
    */
   readonly ledgerId?: bigint | number;
   /** The caller assigns entry ids with `append(data, { entryId })`, in any order. */

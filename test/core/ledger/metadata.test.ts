@@ -174,6 +174,7 @@ describe("ledgers in shared metadata", () => {
     expect(world.run(store.newId())).equal(4_294_967_296n);
     expect(world.run(store.newId())).equal(4_294_967_297n);
     expect(world.tree.nodes.has("/ledgers/idgen-long/HOB-0000000001")).equal(true);
+    expect(faultOf(() => world.run(store.chooseId(2n ** 31n - 1n)))).include({ code: "ledger-exists" });
     expect(world.run(new LedgerStore(metadata, root, "hierarchical").newId())).equal(4_294_967_298n);
   });
 

@@ -50,18 +50,23 @@ describe("the retry field of a ledger fault", () => {
     const { cluster, client, writer } = withWriter();
     // The first attempt takes effect, and then no server answers any more.
     const { port } = client.context.store;
-    for (const name of ["set", "remove", "create"]) {
+    const loseResponses = (name) => {
       const call = port[name].bind(port);
       port[name] = (...given) =>
         call(...given.slice(0, -1), () => given.at(-1)(new MetadataFault("connection-lost", "")));
-    }
+    };
+    ["set", "remove", "multi"].forEach(loseResponses);
     const unknown = "metadata-unavailable, unknown";
     expect(outcomeOf(() => cluster.call((done) => writer.close(done)))).to.equal(unknown);
     expect(cluster.stored(writer).state).to.equal("CLOSED");
     expect(outcomeOf(() => cluster.call((done) => client.remove(writer.ledgerId, done)))).to.equal(unknown);
     expect(outcomeOf(() => cluster.create(client, { ledgerId: 9n }))).to.equal(unknown);
     expect(cluster.stored({ ledgerId: 9n }).state).to.equal("OPEN");
-    // The call fails while it allocates an id.
+    // The call fails while it allocates or reserves an id.
+    loseResponses("create");
+    expect(outcomeOf(() => cluster.create(client, { ledgerId: 10n }))).to.equal(
+      "metadata-unavailable, later",
+    );
     expect(outcomeOf(() => cluster.create(client))).to.equal("metadata-unavailable, later");
   });
 

@@ -36,6 +36,7 @@ describe("a writer whose registered bookies refuse its connections", () => {
         *publish(fragment) {
           published.push(fragment.bookies.join());
           yield* wait(later);
+          return true;
         },
       },
     );

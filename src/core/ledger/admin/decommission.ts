@@ -16,7 +16,7 @@ import { Evacuation, type EvacuationOptions, type Progress } from "./evacuation.
 
 /** Longer than the registration of a killed bookie usually lasts. */
 export const readOnlyWithin: Micros = 40 * second;
-/** A writer that picked the bookie just before it became read-only has usually recorded that by then. */
+/** Apache's writers, and those of 0.5 and earlier, still record a bookie that they picked before it became read-only. */
 const settleDelay: Micros = second;
 
 export type DecommissionOptions = Omit<EvacuationOptions, "ledgerId" | "skipsOpen">;

@@ -36,8 +36,11 @@ export interface EnsembleWriterOptions {
    * replaced.
    */
   readonly deferredSync: boolean;
-  /** Publishes a new ensemble before any entry depends on it. An error fails the writer. */
-  readonly publish: (fragment: Fragment) => Task<void>;
+  /**
+   * Publishes a new ensemble before any entry depends on it. An error fails the writer.
+   * @returns false if it has changed nothing, because a replacement is no longer writable.
+   */
+  readonly publish: (fragment: Fragment) => Task<boolean>;
   /**
    * Called instead of `publish` before failed bookies are used again. They may have garbage-collected the ledger and
    * its fence meanwhile, and would acknowledge entries that no reader finds.
@@ -427,21 +430,26 @@ export class EnsembleWriter {
       if (!isChanged && confirmExists !== undefined && !(yield* confirmExists())) return;
       // Stop acknowledging now, so that the new ensemble stores every later entry.
       this.isChanging = true;
-      if (isChanged) yield* this.options.publish({ firstEntryId: this.last + 1, bookies });
+      const isPublished =
+        !isChanged || (yield* this.options.publish({ firstEntryId: this.last + 1, bookies }));
       if (this.failure !== undefined) return;
-      for (const [index, slot] of this.slots.entries()) {
-        if (!found.has(index) || slot.failed) continue;
-        this.ports.bookies.suspect(slot.bookie);
-        this.dropSlot(index, slot);
-      }
-      this.slots = this.slots.map((slot, index) => {
-        const bookie = found.get(index);
-        return bookie === undefined ? slot : slotOf(bookie, this.ports.clock.monotonic());
-      });
-      for (const entry of this.entries.values()) this.resend(entry, found);
+      if (isPublished) this.switchTo(found);
       this.isChanging = false;
       this.acknowledge();
     }
+  }
+
+  private switchTo(replacements: ReadonlyMap<number, BookieId>): void {
+    for (const [index, slot] of this.slots.entries()) {
+      if (!replacements.has(index) || slot.failed) continue;
+      this.ports.bookies.suspect(slot.bookie);
+      this.dropSlot(index, slot);
+    }
+    this.slots = this.slots.map((slot, index) => {
+      const bookie = replacements.get(index);
+      return bookie === undefined ? slot : slotOf(bookie, this.ports.clock.monotonic());
+    });
+    for (const entry of this.entries.values()) this.resend(entry, replacements);
   }
 
   /** Bookies with a lower limit drop the connection or refuse the entry each time, and would be replaced forever. */

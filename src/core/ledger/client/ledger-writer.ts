@@ -15,7 +15,8 @@ import {
   type LedgerMetadata,
   lastFragment,
 } from "../metadata/ledger-metadata.ts";
-import type { VersionedMetadata } from "../metadata/ledger-store.ts";
+import { isUnmetCondition, type VersionedMetadata } from "../metadata/ledger-store.ts";
+import { stillWritable } from "../metadata/registration.ts";
 import { encodeEntry, payloadBytesMax } from "../protocol/entry.ts";
 import { type ClientContext, type LedgerKeys, ledgerFaultOf, writeFaultOf } from "./context.ts";
 import { EnsembleWriter } from "./ensemble-writer.ts";
@@ -313,11 +314,11 @@ export class LedgerWriter {
 
   // ---- Metadata
 
-  private *publishEnsemble(fragment: Fragment): Task<void> {
+  private *publishEnsemble(fragment: Fragment): Task<boolean> {
     checkEnsemble(fragment.bookies, this.metadata.ensembleSize);
     checkNewFragment(fragment.firstEntryId, this.confirmed);
     const before = lastFragment(this.metadata);
-    yield* this.change((metadata) => {
+    const isPublished = yield* this.change((metadata) => {
       const last = lastFragment(metadata);
       const isOurs =
         last.firstEntryId === before.firstEntryId &&
@@ -329,12 +330,14 @@ export class LedgerWriter {
         throw new LedgerFault("bookies-unavailable", `ledger ${this.ledgerId} has ${kept.length} fragments`);
       return { ...metadata, fragments: [...kept, fragment] };
     });
+    if (!isPublished) return false;
     this.context.events?.emit(
       handOverEvent("changes the ensemble of", this.ledgerId, {
         firstEntry: fragment.firstEntryId,
         ensemble: fragment.bookies.join(" "),
       }),
     );
+    return true;
   }
 
   private *confirmExists(): Task<boolean> {
@@ -372,18 +375,22 @@ export class LedgerWriter {
   /**
    * Updates the metadata with compare-and-set. Re-replication can modify the metadata of an open ledger, so
    * on a conflict the update is reapplied to the new version.
+   * @returns false if the update adds a bookie that is no longer writable.
    */
   private *change(
     update: (metadata: LedgerMetadata) => LedgerMetadata | undefined,
     faultOf = (error: unknown): LedgerFault => ledgerFaultOf(this.ledgerId, error),
-  ): Task<void> {
+  ): Task<boolean> {
     const { store } = this.context;
     for (;;) {
       const changed = update(this.metadata);
-      if (changed === undefined) return;
+      if (changed === undefined) return true;
+      const conditions = stillWritable(store.root, this.metadata, changed);
       try {
-        return this.adoptMetadata(yield* store.write(this.ledgerId, changed, this.current.version));
+        this.adoptMetadata(yield* store.write(this.ledgerId, changed, this.current.version, conditions));
+        return true;
       } catch (error) {
+        if (isUnmetCondition(error)) return false;
         if (!isMetadataFault(error, "bad-version")) throw faultOf(error);
       }
       try {

@@ -1,13 +1,19 @@
 import { sameBytes } from "../../base/bytes.ts";
 import { type Done, runTask, type Task } from "../../base/task.ts";
-import { isMetadataFault, type ZnodeStat } from "../../io/metadata.ts";
+import { isMetadataFault, type MetadataOperation, type ZnodeStat } from "../../io/metadata.ts";
 import { withRetries } from "../../io/metadata-retries.ts";
 import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../metadata/ledger-path.ts";
-import { LedgerStore, type VersionedMetadata } from "../metadata/ledger-store.ts";
+import {
+  isUnmetCondition,
+  LedgerStore,
+  usedIdFault,
+  type VersionedMetadata,
+} from "../metadata/ledger-store.ts";
+import { checkOfWritable } from "../metadata/registration.ts";
 import { refuseUnfinishedRestore } from "../metadata/restore-marker.ts";
 import { type DigestType, digestOf, masterKeyOf } from "../protocol/digest.ts";
 import { readAttendance } from "./absent-bookies.ts";
@@ -33,6 +39,8 @@ export interface CreateLedger {
   readonly customMetadata: ReadonlyMap<string, Uint8Array>;
   /** If omitted, the cluster allocates an id. */
   readonly ledgerId?: bigint | undefined;
+  /** `ledgerId` comes from `newId`, and has not been passed to `create` before. */
+  readonly isAllocated?: boolean;
   readonly ownEntryIds: boolean;
   readonly deferredSync: boolean;
   /**
@@ -66,7 +74,7 @@ export interface LedgersOptions {
   readonly limits?: Partial<LedgerClientLimits> | undefined;
 }
 
-/** Maximum number of ids that a create tries. Callers that choose their own ids may have taken some. */
+/** Maximum number of ids that a create tries. Clients that do not reserve the ids that they choose may have taken some. */
 const idAttemptsMax = 100;
 
 /** The ledgers of one cluster: a client of its bookies and its metadata. */
@@ -133,14 +141,35 @@ export class Ledgers {
     const flaw = flawOf(options);
     if (flaw !== undefined) throw new LedgerFault("bad-arguments", flaw);
     const context = yield* this.begin();
+    for (let collisions = 0; ; ) {
+      try {
+        const writer = yield* this.tryCreate(context, options);
+        if (writer !== undefined) return writer;
+      } catch (error) {
+        const isTaken = error instanceof LedgerFault && error.code === "ledger-exists";
+        if (!isTaken || options.ledgerId !== undefined || ++collisions === idAttemptsMax) throw error;
+      }
+    }
+  }
+
+  /** @returns undefined if a bookie that it has picked is no longer writable. */
+  private *tryCreate(context: ClientContext, options: CreateLedger): Task<LedgerWriter | undefined> {
+    const { store } = context;
     const { ensembleSize, writeQuorumSize, ackQuorumSize, digestType, password, customMetadata } = options;
+    const conditions: MetadataOperation[] = [];
     let ensemble: Ensemble;
+    let ledgerId: bigint;
     try {
-      ensemble = yield* withRetries(this.ports.metadata, () => this.pickEnsemble(options));
+      ensemble = yield* withRetries(store.port, () => this.pickEnsemble(options));
+      ledgerId = options.ledgerId ?? (yield* store.newId());
+      if (options.ledgerId !== undefined && options.isAllocated !== true)
+        conditions.push(yield* store.chooseId(ledgerId));
     } catch (error) {
       throw ledgerFaultOf(options.ledgerId ?? -1n, error);
     }
     const { bookies, absent } = ensemble;
+    // An absent bookie receives entries only if it is picked again, after the ledger has named it.
+    for (const id of bookies) if (!absent.includes(id)) conditions.push(checkOfWritable(store.root, id));
     const metadata: LedgerMetadata = {
       formatVersion: 3,
       ensembleSize,
@@ -155,7 +184,14 @@ export class Ledgers {
       customMetadata,
       creationToken: this.token(),
     };
-    const [ledgerId, created] = yield* this.register(context, options.ledgerId, metadata);
+    let created: VersionedMetadata;
+    try {
+      created = yield* store.create(ledgerId, metadata, conditions);
+    } catch (error) {
+      if (isUnmetCondition(error)) return undefined;
+      if (isMetadataFault(error, "bad-version")) throw usedIdFault(ledgerId);
+      throw writeFaultOf(ledgerId, error, `ledger ${ledgerId} may have been created`);
+    }
     context.events?.emit(
       ledgerEvent("creates", ledgerId, { ensemble: bookies.join(" "), writeQuorumSize, ackQuorumSize }),
     );
@@ -182,27 +218,6 @@ export class Ledgers {
     if (bookies !== undefined) return { bookies, absent };
     const why = `too few for every entry to reach an ack quorum of ${ackQuorumSize}`;
     throw new LedgerFault("not-enough-bookies", `${shortage}: ${why}`);
-  }
-
-  private *register(
-    { store }: ClientContext,
-    chosen: bigint | undefined,
-    metadata: LedgerMetadata,
-  ): Task<readonly [bigint, VersionedMetadata]> {
-    for (let attempt = 1; ; attempt++) {
-      let ledgerId = chosen ?? -1n;
-      try {
-        ledgerId = chosen ?? (yield* store.newId());
-        return [ledgerId, yield* store.create(ledgerId, metadata)];
-      } catch (error) {
-        // If allocating the id failed, nothing has been created.
-        const fault =
-          ledgerId < 0n
-            ? ledgerFaultOf(ledgerId, error)
-            : writeFaultOf(ledgerId, error, `ledger ${ledgerId} may have been created`);
-        if (fault.code !== "ledger-exists" || chosen !== undefined || attempt === idAttemptsMax) throw fault;
-      }
-    }
   }
 
   /** 63 random bits. */

@@ -195,9 +195,10 @@ class Recovery {
     return { lastEntryId, length };
   }
 
-  private *recordFragment(fragment: Fragment): Task<void> {
+  private *recordFragment(fragment: Fragment): Task<boolean> {
     const kept = this.fragments.filter(({ firstEntryId }) => firstEntryId < fragment.firstEntryId);
     this.fragments = [...kept, fragment];
+    return true;
   }
 
   /** If the last ensemble holds no entry, the length comes from the last entry of the previous one. */

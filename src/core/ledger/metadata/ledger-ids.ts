@@ -29,19 +29,32 @@ export function* ensureNode(metadata: Metadata, root: string, below: string): Ta
 const createAttemptsMax = 3;
 
 /** Creates a znode, and any missing ancestors. */
-export function* createBelow(
+export function createBelow(
   metadata: Metadata,
   root: string,
   below: string,
   data: Uint8Array,
   kind: NodeKind,
 ): Task<string> {
+  return withAncestors(metadata, root, below, () =>
+    wait<string>((done) => metadata.create(`${root}/${below}`, data, kind, done)),
+  );
+}
+
+/** Creates the missing ancestors of a znode. @param create creates it, alone or as the first operation of a multi. */
+export function* withAncestors<T>(
+  metadata: Metadata,
+  root: string,
+  below: string,
+  create: () => Task<T>,
+): Task<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return yield* wait<string>((done) => metadata.create(`${root}/${below}`, data, kind, done));
+      return yield* create();
     } catch (fault) {
       // Retry, because another client may delete an empty parent concurrently.
-      if (!isMetadataFault(fault, "no-node") || attempt === createAttemptsMax) throw fault;
+      if (!isMetadataFault(fault, "no-node") || fault.operation > 0 || attempt === createAttemptsMax)
+        throw fault;
     }
     const parent = below.slice(0, below.lastIndexOf("/"));
     yield* ensureNode(metadata, root, parent);
@@ -64,8 +77,22 @@ export function* newLedgerId(metadata: Metadata, root: string): Task<bigint> {
   return yield* longId(metadata, root);
 }
 
-function longCounter(high: number): string {
-  return `idgen-long/HOB-${String(high).padStart(10, "0")}`;
+/** The znode that counts the ids with this upper half. */
+function counterOf(high: number): string {
+  return high === 0 ? "idgen" : `idgen-long/HOB-${String(high).padStart(10, "0")}`;
+}
+
+/** Whether a counter has passed this id. A stale read can only miss that. */
+export function* isIssued(metadata: Metadata, root: string, id: bigint): Task<boolean> {
+  const stat = yield* counterStat(metadata, root, Number(id >> 32n));
+  if (stat === undefined) return false;
+  // Each id creates a child, and `childrenVersion` also counts their deletions.
+  const issued = stat.version > 0 ? idMax31 + 1 : ((stat.childrenVersion >>> 0) + stat.childrenCount) / 2;
+  return Number(BigInt.asUintN(32, id)) < issued;
+}
+
+function counterStat(metadata: Metadata, root: string, high: number): Task<ZnodeStat | undefined> {
+  return wait<ZnodeStat | undefined>((done) => metadata.exists(`${root}/${counterOf(high)}`, done));
 }
 
 /** Larger ids were chosen by users: a counter gets this far only to skip such an id. */
@@ -91,10 +118,10 @@ export function* advanceLedgerIds(metadata: Metadata, root: string, past: bigint
     if (id >= past) return id;
     const gap = past - id;
     if (gap > stepsMax) {
-      yield* ensureNode(metadata, root, longCounter(Number(past >> 32n) + 1));
+      yield* ensureNode(metadata, root, counterOf(Number(past >> 32n) + 1));
       continue;
     }
-    const path = `${root}/${id > idMax31 ? longCounter(Number(id >> 32n)) : "idgen"}/skip`;
+    const path = `${root}/${counterOf(Number(id >> 32n))}/skip`;
     const step: readonly MetadataOperation[] = [
       { type: "create", path, data: nothing, kind: "persistent" },
       { type: "remove", path, version: anyVersion },
@@ -119,7 +146,7 @@ function* skipUnreportedIds(metadata: Metadata, root: string, id: bigint): Task<
   yield* ensureNode(
     metadata,
     root,
-    longCounter(Math.max(Number(id >> 32n) + 2, Math.min(timed, idMax31 - 2 ** 20))),
+    counterOf(Math.max(Number(id >> 32n) + 2, Math.min(timed, idMax31 - 2 ** 20))),
   );
   return yield* newLedgerId(metadata, root);
 }
@@ -135,10 +162,7 @@ export function* currentIdCounter(metadata: Metadata, root: string): Task<number
 
 /** How often a counter has changed. Only a restore of the metadata lowers it. */
 export function* idCounterChanges(metadata: Metadata, root: string, high: number): Task<number> {
-  const path = `${root}/${high === 0 ? "idgen" : longCounter(high)}`;
-  return (
-    ((yield* wait<ZnodeStat | undefined>((done) => metadata.exists(path, done)))?.childrenVersion ?? 0) >>> 0
-  );
+  return ((yield* counterStat(metadata, root, high))?.childrenVersion ?? 0) >>> 0;
 }
 
 /** The source of a backup starts another counter when one overflows, or when a restore of its metadata is accepted. */
@@ -158,12 +182,12 @@ export function startIdCounterAfter(
 ): Task<void> {
   const lowest = sourceCounter + sourceCountersMax;
   const choices = Math.max(1, Math.floor((Number(counterIdMax >> 32n) - lowest) * skippedShareMax));
-  return ensureNode(metadata, root, longCounter(lowest + (nowSeconds % choices)));
+  return ensureNode(metadata, root, counterOf(lowest + (nowSeconds % choices)));
 }
 
 function* longId(metadata: Metadata, root: string): Task<bigint> {
   for (let high = Math.max(1, yield* currentIdCounter(metadata, root)); high <= idMax31; high++) {
-    const counter = longCounter(high);
+    const counter = counterOf(high);
     yield* ensureNode(metadata, root, counter);
     const low = yield* nextOf(metadata, root, counter);
     if (low !== undefined) return (BigInt(high) << 32n) | BigInt(low);
@@ -177,5 +201,8 @@ function* nextOf(metadata: Metadata, root: string, counter: string): Task<number
   // The znode is no longer needed. If this delete fails, it expires with the session.
   metadata.remove(path, -1, () => {});
   const id = Number(path.slice(path.lastIndexOf("/ID-") + 4));
-  return id >= 0 && id <= idMax31 ? id : undefined;
+  if (id >= 0 && id <= idMax31) return id;
+  // Its `childrenVersion` has wrapped around, so `isIssued` needs another sign.
+  yield* wait<ZnodeStat>((done) => metadata.set(`${root}/${counter}`, nothing, anyVersion, done));
+  return undefined;
 }

@@ -2,6 +2,7 @@ import { sameBytes } from "../../base/bytes.ts";
 import { type Call, type Task, wait } from "../../base/task.ts";
 import { currentStat, readCurrent } from "../../io/current-metadata.ts";
 import {
+  anyVersion,
   isMetadataFault,
   type Metadata,
   type MetadataFault,
@@ -11,7 +12,9 @@ import {
   type ZnodeStat,
 } from "../../io/metadata.ts";
 import { retried, withRetries } from "../../io/metadata-retries.ts";
-import { createBelow, newLedgerId } from "./ledger-ids.ts";
+import { LedgerFault } from "../fault.ts";
+import { isReserved, reserveId } from "./chosen-ids.ts";
+import { isIssued, newLedgerId, withAncestors } from "./ledger-ids.ts";
 import type { LedgerMetadata } from "./ledger-metadata.ts";
 import { type LedgerLayout, ledgerIdOf, ledgerPath } from "./ledger-path.ts";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "./metadata-codec.ts";
@@ -23,6 +26,16 @@ export interface VersionedMetadata {
   /** The zxids that created the ledger and that last changed it. Set only if the metadata was read. */
   readonly createdIn?: bigint | undefined;
   readonly modifiedIn?: bigint | undefined;
+}
+
+/** Whether a write has had no effect because a znode that one of its conditions needs is gone. */
+export function isUnmetCondition(fault: unknown): boolean {
+  return isMetadataFault(fault, "no-node") && fault.operation > 0;
+}
+
+export function usedIdFault(id: bigint): LedgerFault {
+  const text = `ledger id ${id} has been used before, and cannot be used again even if its ledger was deleted`;
+  return new LedgerFault("ledger-exists", text);
 }
 
 /** Stores a cluster's ledger metadata through the metadata port. Every update is a compare-and-set. */
@@ -42,20 +55,51 @@ export class LedgerStore {
     return `${this.root}/${ledgerPath(this.layout, id)}`;
   }
 
-  /** An id whose response was lost is skipped. */
+  /** Skips an id whose response was lost, and those that clients have chosen. */
   newId(): Task<bigint> {
-    return withRetries(this.port, () => newLedgerId(this.port, this.root));
+    const { port, root } = this;
+    return withRetries(port, function* () {
+      for (;;) {
+        const id = yield* newLedgerId(port, root);
+        if (!(yield* isReserved(port, root, id))) return id;
+      }
+    });
   }
 
-  /** @throws MetadataFault node-exists if another client has taken the id. */
-  create(id: bigint, metadata: LedgerMetadata): Task<VersionedMetadata> {
-    return withRetries(this.port, (isRetry) => this.createOnce(id, metadata, isRetry));
+  /**
+   * Prepares `create` for an id that does not come from `newId`.
+   * @returns a condition for it. @throws LedgerFault ledger-exists if the counter has issued the id.
+   */
+  *chooseId(id: bigint): Task<MetadataOperation> {
+    const { port, root } = this;
+    const use = yield* withRetries(port, () => reserveId(port, root, id));
+    if (yield* this.readCurrent(() => isIssued(port, root, id))) throw usedIdFault(id);
+    return use;
   }
 
-  private *createOnce(id: bigint, metadata: LedgerMetadata, isRetry: boolean): Task<VersionedMetadata> {
+  /**
+   * @param conditions operations that must succeed in the same transaction.
+   * @throws MetadataFault node-exists if another client has taken the id.
+   */
+  create(
+    id: bigint,
+    metadata: LedgerMetadata,
+    conditions: readonly MetadataOperation[] = [],
+  ): Task<VersionedMetadata> {
+    return withRetries(this.port, (isRetry) => this.createOnce(id, metadata, conditions, isRetry));
+  }
+
+  private *createOnce(
+    id: bigint,
+    metadata: LedgerMetadata,
+    conditions: readonly MetadataOperation[],
+    isRetry: boolean,
+  ): Task<VersionedMetadata> {
     const data = encodeLedgerMetadata(metadata);
     try {
-      yield* createBelow(this.port, this.root, ledgerPath(this.layout, id), data, "persistent");
+      yield* withAncestors(this.port, this.root, ledgerPath(this.layout, id), () =>
+        commit(this.port, { type: "create", path: this.pathOf(id), data, kind: "persistent" }, conditions),
+      );
       return { metadata, version: 0 };
     } catch (fault) {
       if (!isMetadataFault(fault, "node-exists") || !isRetry) throw fault;
@@ -129,7 +173,7 @@ export class LedgerStore {
     return yield* withRetries(port, function* (isRetry) {
       try {
         if (conditions.length > 0) {
-          yield* wait((done) => port.multi([{ type: "set", path, data, version }, ...conditions], done));
+          yield* commit(port, { type: "set", path, data, version }, conditions);
           return { metadata: changed, version: version + 1 };
         }
         const stat = yield* wait<ZnodeStat>((done) => port.set(path, data, version, done));
@@ -149,12 +193,26 @@ export class LedgerStore {
    * @returns whether it existed.
    */
   *remove(id: bigint): Task<boolean> {
+    yield* withRetries(this.port, () => this.recordUse(id));
     try {
       yield* this.retried<void>((done) => this.port.remove(this.pathOf(id), -1, done));
       return true;
     } catch (fault) {
       if (isMetadataFault(fault, "no-node")) return false;
       throw fault;
+    }
+  }
+
+  /** A restore, an earlier version or Apache's client may have created the ledger without a record of its id. */
+  private *recordUse(id: bigint): Task<void> {
+    const { port, root } = this;
+    try {
+      if ((yield* isIssued(port, root, id)) || (yield* this.currentStat(id)) === undefined) return;
+      yield* commit(port, yield* reserveId(port, root, id), []);
+    } catch (fault) {
+      // The use is already recorded, or this client may only delete. Servers that are full need deletions too.
+      const codes = ["bad-version", "not-authorised", "refused"] as const;
+      if (!codes.some((code) => isMetadataFault(fault, code))) throw fault;
     }
   }
 
@@ -190,5 +248,21 @@ export class LedgerStore {
     // The hierarchical layout keeps short ids under two-digit names, and long ids under three-digit names.
     inner.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
     for (const name of inner) yield* this.listBelow(`${below}/${name}`, each, denials);
+  }
+}
+
+function* commit(
+  port: Metadata,
+  change: MetadataOperation,
+  conditions: readonly MetadataOperation[],
+): Task<void> {
+  try {
+    yield* wait((done) => port.multi([change, ...conditions], done));
+  } catch (fault) {
+    const denied = isMetadataFault(fault, "not-authorised") ? conditions[fault.operation - 1] : undefined;
+    if (denied?.type !== "check" || denied.version !== anyVersion) throw fault;
+    // Only a znode that exists can deny access, and this client cannot check more.
+    const others = conditions.filter((condition) => condition !== denied);
+    yield* commit(port, change, others);
   }
 }

@@ -115,9 +115,13 @@ export function stillWritable(
   before: LedgerMetadata,
   after: LedgerMetadata,
 ): MetadataOperation[] {
-  return [...new Set(after.fragments.flatMap(({ bookies }) => bookies))]
-    .filter((id) => !namesBookie(before, id))
-    .map((id) => ({ type: "check", path: `${root}/available/${id}`, version: anyVersion }));
+  const named = [...new Set(after.fragments.flatMap(({ bookies }) => bookies))];
+  return named.filter((id) => !namesBookie(before, id)).map((id) => checkOfWritable(root, id));
+}
+
+/** Fails with `no-node` unless the bookie is registered as writable. */
+export function checkOfWritable(root: string, id: BookieId): MetadataOperation {
+  return { type: "check", path: `${root}/available/${id}`, version: anyVersion };
 }
 
 /** @returns undefined if the bookie is not registered. */

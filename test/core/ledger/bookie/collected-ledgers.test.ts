@@ -48,10 +48,15 @@ describe("a bookie that has collected a ledger", () => {
       expect([...host.node.entries.ledgers.keys()]).to.deep.equal([older.ledgerId]);
     });
 
-    it(`accepts an older ledger's first entry, and a new ledger with that id${when}`, () => {
-      const { cluster, older, writer } = collected();
+    it(`accepts an older ledger's first entry${when}`, () => {
+      const { cluster, older } = collected();
       expect(cluster.append(older)).to.equal(0);
-      expect(cluster.append(cluster.create({ ...single, ledgerId: writer.ledgerId }))).to.equal(0);
+    });
+
+    it(`accepts a ledger that an earlier client has created with that id${when}`, () => {
+      const { cluster, writer } = collected();
+      const again = cluster.create({ ...single, ledgerId: writer.ledgerId, isAllocated: true });
+      expect(cluster.append(again)).to.equal(0);
     });
   }
 

@@ -20,10 +20,10 @@ const hostOf = (cluster, ledgerId) =>
   cluster.bookies.find(({ id }) => id === cluster.stored(ledgerId).fragments[0].bookies[0]);
 
 /** Holds the first write that would make the ledger name the bookie. */
-function holdWrite(store, ledgerId, bookie) {
-  const write = store.write.bind(store);
+function holdWrite(store, ledgerId, bookie, method = "write") {
+  const write = store[method].bind(store);
   const held = { release: undefined };
-  store.write = function* (id, metadata, ...rest) {
+  store[method] = function* (id, metadata, ...rest) {
     if (id === ledgerId && held.release === undefined && namesBookie(metadata, bookie))
       yield* wait((done) => {
         held.release = () => done(undefined, undefined);
@@ -60,6 +60,39 @@ describe("decommissioning", () => {
       expect(cluster.run(decommission(cluster.context, leaving.id, options)).remaining.size).to.equal(0);
       held.release();
       cluster.until(() => outcomes.length > 0, `the end of the ${what}`);
+      expect(outcomes).to.deep.equal([undefined]);
+      expect(namesBookie(cluster.stored(ledgerId), leaving.id)).to.equal(false);
+      expect(spare.entryIds(ledgerId)).to.deep.equal([0]);
+    });
+
+  for (const method of ["create", "write"])
+    it(`is not undone by a stalled ${method === "create" ? "creation" : "ensemble change"} that has picked the bookie`, () => {
+      const cluster = new NodeCluster(1);
+      const ledgerId = 7n;
+      let writer = method === "write" ? cluster.create({ ...single, ledgerId }) : undefined;
+      cluster.bookies[0].kill();
+      const leaving = cluster.addBookie();
+      cluster.until(() => writable(cluster).join() === leaving.id, "the end of a session");
+      const held = holdWrite(cluster.run(cluster.client.begin()).store, ledgerId, leaving.id, method);
+      const outcomes = [];
+      const append = () => writer.append(Uint8Array.of(1), (error) => outcomes.push(error));
+      if (writer !== undefined) append();
+      else
+        cluster.startCreate({ ...single, ledgerId }, (_error, created) => {
+          writer = created;
+          append();
+        });
+      cluster.until(() => held.release !== undefined, "the write");
+      const spare = cluster.addBookie();
+      leaving.metadata.partitioned = true;
+      // The operator cannot reach the bookie either, so it counts as stopped.
+      const bookies = Object.create(cluster.context.bookies);
+      bookies.sendRequest = (_bookie, _request, _timeout, respond) =>
+        cluster.clock.soon(() => respond(undefined));
+      const { remaining } = cluster.run(decommission({ ...cluster.context, bookies }, leaving.id, options));
+      expect(remaining.size).to.equal(0);
+      held.release();
+      cluster.until(() => outcomes.length > 0, "the append");
       expect(outcomes).to.deep.equal([undefined]);
       expect(namesBookie(cluster.stored(ledgerId), leaving.id)).to.equal(false);
       expect(spare.entryIds(ledgerId)).to.deep.equal([0]);

@@ -170,12 +170,16 @@ export class NodeCluster extends LedgerWorld {
   }
 
   create(options: Partial<CreateLedger> = {}): LedgerWriter {
+    return this.call((done) => this.startCreate(options, done));
+  }
+
+  startCreate(options: Partial<CreateLedger>, done: Done<LedgerWriter>): void {
     const all: CreateLedger = {
       ...{ ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2, digestType: "CRC32C", password },
       ...{ customMetadata: new Map(), ownEntryIds: false, deferredSync: false },
       ...options,
     };
-    return this.call((done) => this.client.create(all, done));
+    this.client.create(all, done);
   }
 
   append(writer: LedgerWriter, payload: Uint8Array = new Uint8Array(10)): number {

@@ -62,6 +62,7 @@ export class LedgerRegistry {
   /** As `ledgerId bookie`. */
   private readonly named = new Set<string>();
   private count = 0;
+  private allocatedMax = -1n;
 
   constructor(world: ServiceWorld, cluster: LedgerCluster) {
     const { ensemble, root } = cluster;
@@ -124,6 +125,16 @@ export class LedgerRegistry {
     return this.claim(n % 2n === 0n && base < 2n ** 62n ? base + n : base - n);
   }
 
+  /** The highest id that the counter is known to have issued. */
+  get lastAllocated(): bigint {
+    return this.allocatedMax;
+  }
+
+  allocated(ledgerId: bigint): void {
+    this.claim(ledgerId);
+    if (ledgerId > this.allocatedMax) this.allocatedMax = ledgerId;
+  }
+
   /** Checks that an id is issued once. */
   claim(ledgerId: bigint): bigint {
     if (this.claimed.has(ledgerId))
@@ -160,7 +171,7 @@ export class LedgerRegistry {
     for (const { bookies } of now.fragments)
       if (new Set(bookies).size < bookies.length)
         this.fail("distinct-replicas", ledgerId, `has the ensemble ${bookies.join(", ")}`);
-    if (before === undefined) return this.added(ledgerId, creatorOf(now));
+    if (before === undefined) return this.added(ledgerId, now);
     // Repair may replace a bookie of an earlier fragment, because a recovery that cannot finish must not block it.
     const current = (version: LedgerMetadata): string =>
       JSON.stringify([version.state, version.fragments.length, lastFragment(version)]);
@@ -180,13 +191,16 @@ export class LedgerRegistry {
       this.fail("closed-ledger-stays", ledgerId, `changed from ${end(before)} to ${end(now)}`);
     this.watches.get(ledgerId)?.(now, before);
     if (isMoved) this.checkMoved(ledgerId, now, before);
-    if (isMoved && now.state !== "OPEN") this.checkWritable(ledgerId, now, before);
+    if (isMoved) this.checkWritable(ledgerId, now, before);
     if (before.state !== now.state || isMoved)
       for (let entryId = 0; entryId < settledEnd(now); entryId++) this.checkStored(ledgerId, entryId);
   }
 
-  private added(ledgerId: bigint, creator: string): void {
+  private added(ledgerId: bigint, metadata: LedgerMetadata): void {
+    const creator = creatorOf(metadata);
     if (creator === "") return;
+    // The text format stands for an old Apache client.
+    if (metadata.formatVersion === 3) this.checkWritable(ledgerId, metadata, undefined);
     this.checkUntouched(
       this.created.get(creator),
       "has leaked: the call that created it went on to create another",
@@ -214,10 +228,13 @@ export class LedgerRegistry {
   }
 
   /** A decommissioning would miss copies that are recorded after their bookie has ceased to be writable. */
-  private checkWritable(ledgerId: bigint, now: LedgerMetadata, before: LedgerMetadata): void {
+  private checkWritable(ledgerId: bigint, now: LedgerMetadata, before: LedgerMetadata | undefined): void {
     const { ensemble, root } = this.cluster;
     for (const bookie of now.fragments.flatMap(({ bookies }) => bookies))
-      if (!namesBookie(before, bookie) && ensemble.view(`${root}/available/${bookie}`) === undefined)
+      if (
+        !(before && namesBookie(before, bookie)) &&
+        ensemble.view(`${root}/available/${bookie}`) === undefined
+      )
         this.fail(
           "decommissioned-holds-nothing",
           ledgerId,

@@ -1,7 +1,7 @@
 import type { LedgerWriter } from "../../../../core/ledger/client/ledger-writer.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
-import { observe } from "../../../engine/hook.ts";
+import { type ObservedCall, observe } from "../../../engine/hook.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import { bookiesOf } from "../model/ledger-registry.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
@@ -23,7 +23,11 @@ export class AcknowledgementMonitor implements ClientRequestObserver {
 
   constructor(client: SimLedgerClient) {
     this.client = client;
-    observe(client.metadata, "set", (call, path, _data, _version, done) => {
+    const follow = <A extends unknown[]>(
+      call: ObservedCall<void>,
+      path: string,
+      done: (...args: A) => void,
+    ): void => {
       const watched = this.watched.get(client.workload.cluster.ledgerAt(path));
       if (watched === undefined) return;
       let before = watched.writer.metadata;
@@ -31,7 +35,9 @@ export class AcknowledgementMonitor implements ClientRequestObserver {
         before = watched.writer.metadata;
       });
       call.after(done, () => watched.writer.metadata !== before && this.check(watched));
-    });
+    };
+    observe(client.metadata, "set", (call, path, _data, _version, done) => follow(call, path, done));
+    observe(client.metadata, "multi", (call, [first], done) => follow(call, first?.path ?? "", done));
   }
 
   receiving({ bookie, request }: SentRequest, response: BookieResponse | undefined): void {

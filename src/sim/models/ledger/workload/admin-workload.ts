@@ -75,10 +75,12 @@ export class AdminWorkload {
       how === 0
         ? yield* client.call<bigint>("allocate an id", undefined, (done) => client.ledgers.newId(done))
         : undefined;
-    if (ledgerId !== undefined) registry.claim(ledgerId);
+    if (ledgerId !== undefined) registry.allocated(ledgerId);
     if (how === 1)
       ledgerId = registry.chooseId(dice.pick([2n ** 31n - 1n, 2n ** 53n, 2n ** 63n - 2n ** 25n]));
-    const options = { ...this.options(), ledgerId };
+    // The counter may pass this id first. Otherwise it must skip it.
+    if (how === 2) ledgerId = registry.lastAllocated + BigInt(1 + dice.below(3));
+    const options = { ...this.options(), ledgerId, isAllocated: how === 0 };
     const startedAt = client.now;
     let writer: LedgerWriter;
     try {
@@ -98,7 +100,8 @@ export class AdminWorkload {
         client.fail("ledger-progress", undefined, `create failed without a cause: ${error.message}`);
       throw error;
     }
-    if (ledgerId === undefined) registry.claim(writer.ledgerId);
+    if (how === 2) registry.claim(writer.ledgerId);
+    if (ledgerId === undefined) registry.allocated(writer.ledgerId);
     else if (writer.ledgerId !== ledgerId)
       client.fail("ledger-metadata", writer, `the chosen id was ${ledgerId}`);
     const model = new LedgerModel(registry, writer.ledgerId, options);
@@ -179,9 +182,14 @@ export class AdminWorkload {
     yield* client.expectRefusal("open with a wrong password", model, "wrong-password", (done) =>
       client.ledgers.open(ledgerId, { password, recover: dice.oneIn(2) }, done),
     );
-    // The first ledger is never deleted, so its id stays taken.
-    if (model !== client.workload.models[0]) return;
-    const again = { ...options, ledgerId, customMetadata: this.options().customMetadata };
+    if (model === client.workload.models[0]) yield* this.createAgain(model);
+  }
+
+  /** An id is used once, whether or not its ledger still exists. */
+  private *createAgain(model: LedgerModel): Task<void> {
+    const { client } = this;
+    const { customMetadata } = this.options();
+    const again = { ...model.options, ledgerId: model.ledgerId, isAllocated: false, customMetadata };
     yield* client.expectRefusal("create again", model, "ledger-exists", (done) =>
       client.ledgers.create(again, done),
     );
@@ -221,6 +229,7 @@ export class AdminWorkload {
     }
     if (model.metadata !== undefined)
       client.fail("ledger-metadata", model, "it was deleted, but still has metadata");
+    if (this.dice.oneIn(2)) yield* this.createAgain(model);
   }
 
   private *list(): Task<void> {

@@ -25,6 +25,7 @@ export function* writePlainLedger(process: StreamProcess, all: PlainLedger[]): T
     run.models.overlooked.add(ledgerId);
     const options: CreateLedger = {
       ledgerId,
+      isAllocated: true,
       ensembleSize: 3,
       writeQuorumSize: process.pick([2, 3, 3]),
       ackQuorumSize: 2,

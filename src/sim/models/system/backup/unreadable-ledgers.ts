@@ -116,6 +116,7 @@ function* write(ledgers: Ledgers): Task<bigint> {
   const ledgerId = yield* wait<bigint>((done) => ledgers.newId(done));
   const options: CreateLedger = {
     ledgerId,
+    isAllocated: true,
     ensembleSize: 3,
     writeQuorumSize: 3,
     ackQuorumSize: 3,

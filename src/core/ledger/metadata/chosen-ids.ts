@@ -1,0 +1,42 @@
+import { type Task, wait } from "../../base/task.ts";
+import { isMetadataFault, type Metadata, type MetadataOperation, type ZnodeStat } from "../../io/metadata.ts";
+import { createBelow } from "./ledger-ids.ts";
+import { ledgerPath } from "./ledger-path.ts";
+
+// Requests and entries identify a ledger by its id alone. If two ledgers had one id, the writer and the entries of the
+// deleted one could replace entries of the other. So an id is used once.
+//
+// The counter shows which ids it has issued. Any other id has a permanent znode here: version 0 reserves the id, and
+// version 1 records its use. A client that chooses an id reserves it and then reads the counter. A client that allocates
+// one advances the counter and then reads the reservation. At least one of them sees the other.
+
+const nothing: Uint8Array = new Uint8Array(0);
+
+/** Apache's tools expect no other children of the cluster's root, and delete this directory when they format it. */
+function recordOf(id: bigint): string {
+  return `underreplication/chosen-ids/${ledgerPath("hierarchical", id)}-id`;
+}
+
+/**
+ * Keeps the counter from issuing an id.
+ * @returns the operation that records its use. It fails with `bad-version` if the id has been used before.
+ */
+export function* reserveId(metadata: Metadata, root: string, id: bigint): Task<MetadataOperation> {
+  try {
+    yield* createBelow(metadata, root, recordOf(id), nothing, "persistent");
+  } catch (fault) {
+    if (!isMetadataFault(fault, "node-exists")) throw fault;
+  }
+  return { type: "set", path: `${root}/${recordOf(id)}`, data: nothing, version: 0 };
+}
+
+export function* isReserved(metadata: Metadata, root: string, id: bigint): Task<boolean> {
+  try {
+    const path = `${root}/${recordOf(id)}`;
+    return (yield* wait<ZnodeStat | undefined>((done) => metadata.exists(path, done))) !== undefined;
+  } catch (fault) {
+    // Only a znode that exists can deny access.
+    if (isMetadataFault(fault, "not-authorised")) return true;
+    throw fault;
+  }
+}
