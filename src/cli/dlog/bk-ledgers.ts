@@ -132,6 +132,7 @@ async function deleteledger({ settings, idFormat }: BkShell, { options }: DashAr
   const ledgerId = ledgerIdText(id, idFormat);
   if (!options.has("f") && !(await confirm(`Delete ledger ${ledgerId}?`, "-f"))) return false;
   return await LedgerTools.use(settings, async (tools) => {
+    await tools.run(tools.store.prepareRemoval(id));
     const existed = await tools.run(tools.store.remove(id));
     if (!existed) printError(`there is no ledger ${ledgerId}`);
     return existed;

@@ -7,7 +7,7 @@ import { ServerHealth } from "../../io/server-health.ts";
 import type { WireNetwork } from "../../io/wire.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import { bookieIds } from "../metadata/registration.ts";
+import { writableBookieIds } from "../metadata/registration.ts";
 import type { OutgoingRequest } from "../protocol/frames.ts";
 import { BookieIdentities, type IdentityPorts } from "./bookie-identities.ts";
 import { BookieLink, type ResponseHandler } from "./bookie-link.ts";
@@ -43,7 +43,7 @@ export class Bookies {
   constructor(ports: LedgerPorts, root: string, limits: LedgerClientLimits) {
     this.ports = ports;
     this.listWritable = sharedCall((done) =>
-      runTask(bookieIds(ports.metadata, root), (error, ids) => done(error, ids?.writable ?? [])),
+      runTask(writableBookieIds(ports.metadata, root), (error, ids) => done(error, ids ?? [])),
     );
     this.limits = limits;
     this.suspects = new ServerHealth(ports.clock, { memory: limits.suspicionTime });

@@ -1,6 +1,6 @@
 import { sameBytes } from "../../base/bytes.ts";
 import { type Done, runTask, type Task } from "../../base/task.ts";
-import { isMetadataFault, type MetadataOperation, type ZnodeStat } from "../../io/metadata.ts";
+import { isMetadataFault, type MetadataOperation } from "../../io/metadata.ts";
 import { withRetries } from "../../io/metadata-retries.ts";
 import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
@@ -272,17 +272,14 @@ export class Ledgers {
   private *removeLedger(ledgerId: bigint): Task<boolean> {
     const { store } = yield* this.begin();
     // If a response is lost, the retry finds no ledger and cannot determine whether it existed.
-    let before: ZnodeStat | undefined;
+    let existed: boolean;
     try {
-      // Only absence needs current metadata, which costs a write of the metadata servers.
-      before =
-        (yield* withRetries(store.port, () => store.stat(ledgerId))) ?? (yield* store.currentStat(ledgerId));
+      existed = yield* store.prepareRemoval(ledgerId);
     } catch (error) {
-      // Deleting needs no permission to read.
-      if (!isMetadataFault(error, "not-authorised")) throw ledgerFaultOf(ledgerId, error);
+      throw ledgerFaultOf(ledgerId, error);
     }
     try {
-      return (yield* store.remove(ledgerId)) || before !== undefined;
+      return (yield* store.remove(ledgerId)) || existed;
     } catch (error) {
       throw writeFaultOf(ledgerId, error, `ledger ${ledgerId} may have been deleted`);
     }

@@ -30,6 +30,16 @@ export function* reserveId(metadata: Metadata, root: string, id: bigint): Task<M
   return { type: "set", path: `${root}/${recordOf(id)}`, data: nothing, version: 0 };
 }
 
+/** Does nothing if the use is already recorded. */
+export function* recordUse(metadata: Metadata, root: string, id: bigint): Task<void> {
+  const use = yield* reserveId(metadata, root, id);
+  try {
+    yield* wait((done) => metadata.multi([use], done));
+  } catch (fault) {
+    if (!isMetadataFault(fault, "bad-version")) throw fault;
+  }
+}
+
 export function* isReserved(metadata: Metadata, root: string, id: bigint): Task<boolean> {
   try {
     const path = `${root}/${recordOf(id)}`;

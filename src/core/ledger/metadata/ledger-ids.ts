@@ -63,18 +63,21 @@ export function* withAncestors<T>(
 
 const idMax31 = 2 ** 31 - 1;
 
+type IdTest = (id: bigint) => Task<boolean>;
+
 /**
  * Allocates a cluster-wide unique ledger id from ZooKeeper's sequential znode counter. Once its 31 bits are
  * exhausted, further counters under `idgen-long` supply the upper half of 63-bit ids.
+ * @param isTaken is asked after the counter has passed an id, and makes the allocation skip it.
  */
-export function* newLedgerId(metadata: Metadata, root: string): Task<bigint> {
+export function* newLedgerId(metadata: Metadata, root: string, isTaken?: IdTest): Task<bigint> {
   const long = yield* wait<unknown>((done) => metadata.exists(`${root}/idgen-long`, done));
   if (long === undefined) {
-    const id = yield* nextOf(metadata, root, "idgen");
-    if (id !== undefined) return BigInt(id);
+    const id = yield* nextOf(metadata, root, 0, isTaken);
+    if (id !== undefined) return id;
     yield* ensureNode(metadata, root, "idgen-long");
   }
-  return yield* longId(metadata, root);
+  return yield* longId(metadata, root, isTaken);
 }
 
 /** The znode that counts the ids with this upper half. */
@@ -185,23 +188,35 @@ export function startIdCounterAfter(
   return ensureNode(metadata, root, counterOf(lowest + (nowSeconds % choices)));
 }
 
-function* longId(metadata: Metadata, root: string): Task<bigint> {
+function* longId(metadata: Metadata, root: string, isTaken: IdTest | undefined): Task<bigint> {
   for (let high = Math.max(1, yield* currentIdCounter(metadata, root)); high <= idMax31; high++) {
-    const counter = counterOf(high);
-    yield* ensureNode(metadata, root, counter);
-    const low = yield* nextOf(metadata, root, counter);
-    if (low !== undefined) return (BigInt(high) << 32n) | BigInt(low);
+    yield* ensureNode(metadata, root, counterOf(high));
+    const id = yield* nextOf(metadata, root, high, isTaken);
+    if (id !== undefined) return id;
   }
   throw new MetadataFault("refused", `${root}/idgen-long`);
 }
 
 /** @returns undefined once the counter has overflowed 31 bits. */
-function* nextOf(metadata: Metadata, root: string, counter: string): Task<number | undefined> {
-  const path = yield* createBelow(metadata, root, `${counter}/ID-`, nothing, "ephemeral-sequential");
-  // The znode is no longer needed. If this delete fails, it expires with the session.
-  metadata.remove(path, -1, () => {});
-  const id = Number(path.slice(path.lastIndexOf("/ID-") + 4));
-  if (id >= 0 && id <= idMax31) return id;
+function* nextOf(
+  metadata: Metadata,
+  root: string,
+  high: number,
+  isTaken: IdTest | undefined,
+): Task<bigint | undefined> {
+  const counter = counterOf(high);
+  for (;;) {
+    const path = yield* createBelow(metadata, root, `${counter}/ID-`, nothing, "ephemeral-sequential");
+    const low = Number(path.slice(path.lastIndexOf("/ID-") + 4));
+    try {
+      if (!(low >= 0 && low <= idMax31)) break;
+      const id = (BigInt(high) << 32n) | BigInt(low);
+      if (isTaken === undefined || !(yield* isTaken(id))) return id;
+    } finally {
+      // This comes last, because a read would wait for it. If it fails, the znode expires with the session.
+      metadata.remove(path, anyVersion, () => {});
+    }
+  }
   // Its `childrenVersion` has wrapped around, so `isIssued` needs another sign.
   yield* wait<ZnodeStat>((done) => metadata.set(`${root}/${counter}`, nothing, anyVersion, done));
   return undefined;

@@ -1,5 +1,5 @@
 import { sameBytes } from "../../base/bytes.ts";
-import { type Call, type Task, wait } from "../../base/task.ts";
+import { type Call, forEachConcurrently, type Task, wait } from "../../base/task.ts";
 import { currentStat, readCurrent } from "../../io/current-metadata.ts";
 import {
   anyVersion,
@@ -13,7 +13,7 @@ import {
 } from "../../io/metadata.ts";
 import { retried, withRetries } from "../../io/metadata-retries.ts";
 import { LedgerFault } from "../fault.ts";
-import { isReserved, reserveId } from "./chosen-ids.ts";
+import { isReserved, recordUse, reserveId } from "./chosen-ids.ts";
 import { isIssued, newLedgerId, withAncestors } from "./ledger-ids.ts";
 import type { LedgerMetadata } from "./ledger-metadata.ts";
 import { type LedgerLayout, ledgerIdOf, ledgerPath } from "./ledger-path.ts";
@@ -58,12 +58,7 @@ export class LedgerStore {
   /** Skips an id whose response was lost, and those that clients have chosen. */
   newId(): Task<bigint> {
     const { port, root } = this;
-    return withRetries(port, function* () {
-      for (;;) {
-        const id = yield* newLedgerId(port, root);
-        if (!(yield* isReserved(port, root, id))) return id;
-      }
-    });
+    return withRetries(port, () => newLedgerId(port, root, (id) => isReserved(port, root, id)));
   }
 
   /**
@@ -189,30 +184,44 @@ export class LedgerStore {
   }
 
   /**
+   * Precedes `remove`, and keeps the id from being used again. A restore, an earlier version or Apache's client may
+   * have created the ledger without a record of its id.
+   * @returns whether the ledger is known to exist.
+   */
+  *prepareRemoval(id: bigint): Task<boolean> {
+    const { port, root } = this;
+    let exists = false;
+    let isCounted = false;
+    const reads = [
+      function* (store: LedgerStore): Task<void> {
+        // Only absence needs current metadata, which costs a write of the metadata servers.
+        exists = ((yield* store.stat(id)) ?? (yield* store.currentStat(id))) !== undefined;
+      },
+      function* (): Task<void> {
+        isCounted = yield* isIssued(port, root, id);
+      },
+    ];
+    try {
+      yield* withRetries(port, () => forEachConcurrently(reads, reads.length, (read) => read(this)));
+      if (exists && !isCounted) yield* withRetries(port, () => recordUse(port, root, id));
+    } catch (fault) {
+      // Deleting needs no other permission, and servers that refuse to store more must still delete.
+      if (!isMetadataFault(fault, "not-authorised") && !isMetadataFault(fault, "refused")) throw fault;
+    }
+    return exists;
+  }
+
+  /**
    * Deletes the ledger regardless of its version. Bookies garbage-collect its entries later.
    * @returns whether it existed.
    */
   *remove(id: bigint): Task<boolean> {
-    yield* withRetries(this.port, () => this.recordUse(id));
     try {
       yield* this.retried<void>((done) => this.port.remove(this.pathOf(id), -1, done));
       return true;
     } catch (fault) {
       if (isMetadataFault(fault, "no-node")) return false;
       throw fault;
-    }
-  }
-
-  /** A restore, an earlier version or Apache's client may have created the ledger without a record of its id. */
-  private *recordUse(id: bigint): Task<void> {
-    const { port, root } = this;
-    try {
-      if ((yield* isIssued(port, root, id)) || (yield* this.currentStat(id)) === undefined) return;
-      yield* commit(port, yield* reserveId(port, root, id), []);
-    } catch (fault) {
-      // The use is already recorded, or this client may only delete. Servers that are full need deletions too.
-      const codes = ["bad-version", "not-authorised", "refused"] as const;
-      if (!codes.some((code) => isMetadataFault(fault, code))) throw fault;
     }
   }
 

@@ -86,20 +86,30 @@ export function addressOf(id: BookieId, service: BookieService): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
+/** Ids of the bookies that are registered as writable. @param watch fires once when they change. */
+export function* writableBookieIds(
+  metadata: Pick<Metadata, "children">,
+  root: string,
+  watch?: Watch,
+): Task<readonly BookieId[]> {
+  const names = yield* wait<readonly string[]>((done) => metadata.children(`${root}/available`, done, watch));
+  return names.filter((name) => name !== "readonly");
+}
+
 /** Ids of the currently registered bookies. @param watch fires once when they change. */
 export function* bookieIds(
   metadata: Pick<Metadata, "children">,
   root: string,
   watch?: Watch,
 ): Task<{ readonly writable: readonly BookieId[]; readonly readOnly: readonly BookieId[] }> {
-  const names = (path: string): Task<readonly string[]> =>
-    wait<readonly string[]>((done) => metadata.children(`${root}/${path}`, done, watch));
   // A bookie that becomes read-only registers as such before it leaves `available`. Reading in this order
   // never misses it.
-  const writable = (yield* names("available")).filter((name) => name !== "readonly");
+  const writable = yield* writableBookieIds(metadata, root, watch);
   let readOnly: readonly string[] = [];
   try {
-    readOnly = yield* names("available/readonly");
+    readOnly = yield* wait<readonly string[]>((done) =>
+      metadata.children(`${root}/available/readonly`, done, watch),
+    );
   } catch (fault) {
     if (!isMetadataFault(fault, "no-node")) throw fault;
   }
