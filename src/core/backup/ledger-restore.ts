@@ -5,7 +5,9 @@ import { bookiesFor } from "../ledger/client/entry-read.ts";
 import { bookieDenial } from "../ledger/denial.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { LedgerMetadata } from "../ledger/metadata/ledger-metadata.ts";
+import { isUnmetCondition, type VersionedMetadata } from "../ledger/metadata/ledger-store.ts";
 import { decodeLedgerMetadata } from "../ledger/metadata/metadata-codec.ts";
+import { checkOfWritable } from "../ledger/metadata/registration.ts";
 import { callPatiently } from "../ledger/repair/copies.ts";
 import { type BackupReader, totalBytes } from "./backup-reader.ts";
 import { entriesInFlightMax, type LedgerItem, requireKeys } from "./cluster.ts";
@@ -36,15 +38,8 @@ export function* restoreLedger(
       `a client has created ledger ${id} during the restore: stop it, and delete the ledger`,
     );
   }
-  const bookies = yield* withRetries(store.port, () =>
-    context.bookies.pick(saved.ensembleSize, new Set(), []),
-  );
-  const closed: LedgerMetadata = { ...saved, fragments: [{ firstEntryId: 0, bookies }] };
-  const customMetadata = new Map([[unfinishedKey, new Uint8Array(0)]]);
-  const open: LedgerMetadata = { ...closed, state: "OPEN", lastEntryId: -1, length: 0, customMetadata };
-  const { version } = yield* found === undefined
-    ? store.create(id, open)
-    : store.write(id, open, found.version);
+  const { metadata: open, version } = yield* placeLedger(context, id, saved, found);
+  const closed: LedgerMetadata = { ...saved, fragments: open.fragments };
   const keys = requireKeys(id, saved);
   let next = 0;
   for (const file of item.files)
@@ -58,6 +53,39 @@ export function* restoreLedger(
     });
   if (next <= saved.lastEntryId) throw corruptBackup(`ledger ${id}`, `lacks entry ${next}`);
   yield* store.write(id, closed, version);
+}
+
+/** Records the ledger as unfinished, on bookies that are writable at that moment. */
+function* placeLedger(
+  context: ClientContext,
+  id: bigint,
+  saved: LedgerMetadata,
+  found: VersionedMetadata | undefined,
+): Task<VersionedMetadata> {
+  const { store } = context;
+  const customMetadata = new Map([[unfinishedKey, new Uint8Array(0)]]);
+  for (;;) {
+    const bookies = yield* withRetries(store.port, () =>
+      context.bookies.pick(saved.ensembleSize, new Set(), []),
+    );
+    const fragments = [{ firstEntryId: 0, bookies }];
+    const open: LedgerMetadata = {
+      ...saved,
+      fragments,
+      state: "OPEN",
+      lastEntryId: -1,
+      length: 0,
+      customMetadata,
+    };
+    const conditions = bookies.map((bookie) => checkOfWritable(store.root, bookie));
+    try {
+      return yield* found === undefined
+        ? store.create(id, open, conditions)
+        : store.write(id, open, found.version, conditions);
+    } catch (error) {
+      if (!isUnmetCondition(error)) throw error;
+    }
+  }
 }
 
 /** A recovery add may be repeated, and passes a fence. */

@@ -226,6 +226,21 @@ describe("the backup of streams", () => {
     expect(one.positions()).to.deep.equal(positions);
   });
 
+  it("is not restored to a bookie that has ceased to be writable since it was picked", () => {
+    const one = new BackedUp();
+    const positions = one.write(8);
+    one.backUp();
+    const { bookies } = one.cluster.context;
+    const pick = bookies.pick.bind(bookies);
+    bookies.pick = function* (...given) {
+      bookies.pick = pick;
+      return (yield* pick(...given)).with(0, "departed:3181");
+    };
+    one.restore();
+    expect(bookies.pick).to.equal(pick);
+    expect(one.positions()).to.deep.equal(positions);
+  });
+
   it("does not take a stream for restored because Apache's writer has created its lock", () => {
     const one = new BackedUp();
     const { rig } = one;
