@@ -236,8 +236,12 @@ describe("the backup of streams", () => {
       bookies.pick = pick;
       return (yield* pick(...given)).with(0, "departed:3181");
     };
+    const sendRequest = bookies.sendRequest.bind(bookies);
+    const contacted = new Set();
+    bookies.sendRequest = (bookie, ...rest) => contacted.add(bookie) && sendRequest(bookie, ...rest);
     one.restore();
     expect(bookies.pick).to.equal(pick);
+    expect([...contacted]).not.to.include("departed:3181");
     expect(one.positions()).to.deep.equal(positions);
   });
 
