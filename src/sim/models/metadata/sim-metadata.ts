@@ -96,9 +96,7 @@ export class SimMetadata implements AclStore {
   moveTo(ensemble: SimEnsemble): void {
     this.target = ensemble;
     this.clock.soon(() => {
-      if (this.closed || this.ensemble === this.target) return;
-      this.connected = false;
-      this.expired();
+      if (!this.closed && this.ensemble !== this.target) this.expired();
     });
   }
 
@@ -133,6 +131,7 @@ export class SimMetadata implements AclStore {
 
   private expired(): void {
     this.session = undefined;
+    this.connected = false;
     this.connection.break();
     for (const call of [...this.calls]) call.fail("session-expired");
     const ended = [...this.watching];

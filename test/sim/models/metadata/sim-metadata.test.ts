@@ -57,6 +57,23 @@ describe("the simulated ensemble", () => {
     expect(seen.dropped, "lost on the way").to.be.above(10);
   });
 
+  it("gives a connected client one new session after its own has ended, even if it calls at once", () => {
+    const { world, ensemble } = worldOf(1, 0);
+    const process = world.process("c0");
+    world.begin(process);
+    const client = new SimMetadata(ensemble, process, world.clock(process));
+    const states: SessionState[] = [];
+    client.onSession((state) => {
+      states.push(state);
+      if (state === "expired") client.sync("/", () => undefined);
+    });
+    client.create("/e", nothing, "ephemeral", () => undefined);
+    world.scheduler.run(second / 2);
+    ensemble.end(ensemble.tree.get("/e").owner);
+    world.scheduler.run(3 * second);
+    expect(states).to.deep.equal(["connected", "expired", "connected"]);
+  });
+
   it("expires a partitioned client's session only after its lease, and the client finds out later", () => {
     const { world, ensemble } = worldOf(1, 0);
     const process = world.process("c0");
