@@ -38,6 +38,7 @@ import { ledgerOutage } from "./ledger-outage.ts";
 import { ledgerOverload } from "./ledger-overload.ts";
 import { ledgerOverloadFaults } from "./ledger-overload-faults.ts";
 import { ledgerPartition } from "./ledger-partition.ts";
+import { ledgerProcedures } from "./ledger-procedures.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
 import { ledgerRestore } from "./ledger-restore.ts";
 import { ledgerSalvage } from "./ledger-salvage.ts";
@@ -142,6 +143,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerOutage,
   ledgerDecommission,
   ledgerRestore,
+  ledgerProcedures,
   streamOperations,
   streamFailover,
   streamOutage,

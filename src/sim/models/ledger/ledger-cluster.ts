@@ -240,6 +240,12 @@ export class LedgerCluster {
     return session;
   }
 
+  /** Partitions a machine's current process from `singleTree`. */
+  cutOff(machine: string, span: Micros): void {
+    const session = this.sessions.get(machine);
+    if (session !== undefined) this.cut(machine, session, span);
+  }
+
   private cut(name: string, session: SimMetadata, span: Micros): void {
     const { world } = this.world;
     world.trace.fault(name, "metadata-cut", "");

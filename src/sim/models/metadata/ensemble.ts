@@ -77,6 +77,19 @@ export class SimEnsemble implements EnsembleView {
     return copy;
   }
 
+  /** Ends all sessions, and replaces the znodes with those of a backup. The zxid keeps rising. */
+  restore(backup: SimEnsemble): void {
+    for (const id of [...this.sessions.keys()]) this.end(id);
+    const paths = new Set([this, backup].flatMap(({ tree }) => [...tree.entries()].map(([path]) => path)));
+    for (const path of [...paths].sort().reverse()) {
+      const znode = backup.tree.get(path);
+      if (znode === undefined) this.tree.remove(path);
+      else this.tree.put(path, znode);
+      this.recent?.add(path, this.zxid, this.world.scheduler.now);
+    }
+    for (const changed of this.observers) for (const path of paths) changed(path);
+  }
+
   /** As if other clients had written here until the zxid is beyond that of `other`. */
   passZxidOf(other: SimEnsemble): void {
     this.zxid = Math.max(this.zxid, other.zxid) + 1;

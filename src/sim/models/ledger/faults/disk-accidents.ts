@@ -303,7 +303,8 @@ function lose(
   return name;
 }
 
-function copyOf(disk: DiskWorld, path: string): SimDirectory {
+/** A durable copy of the directory's files. */
+export function copyOf(disk: DiskWorld, path: string): SimDirectory {
   const copy = new SimDirectory();
   for (const [name, file] of disk.tree.directory(path).entries) {
     if (!(file instanceof SimFile)) continue;
