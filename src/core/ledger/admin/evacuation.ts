@@ -24,6 +24,8 @@ import { EvacuationRecord, type Position } from "./evacuation-record.ts";
 
 const readsInFlightMax = 128;
 const retryDelay: Micros = second;
+/** An unregistered bookie that was writable counts as down only after this many read timeouts without a response. */
+const silentTimeoutsMin = 3;
 
 export interface EvacuationOptions {
   /** Gives up after this long without progress. */
@@ -57,6 +59,8 @@ export class Evacuation {
   private readonly bookies: readonly BookieId[];
   private readonly options: EvacuationOptions;
   private readonly open: OpenLedgers;
+  /** When each unregistered bookie last showed that it is writable. */
+  private readonly writableAt = new Map<BookieId, Micros>();
   private current: Progress = {
     ledgers: 0,
     movedLedgers: 0,
@@ -138,12 +142,20 @@ export class Evacuation {
     const { writable, readOnly } = yield* bookieIds(store.port, store.root);
     for (const bookie of this.bookies) {
       if (writable.includes(bookie)) return bookie;
-      if (readOnly.includes(bookie)) continue;
-      // A bookie that is cut off from the metadata loses its registration, but still accepts writers. A force stores nothing.
-      const response = yield* callBookie(this.context, bookie, { type: "force", ledgerId: 0n });
-      if (response?.status === "EOK") return bookie;
+      if (!readOnly.includes(bookie) && (yield* this.mayAcceptWrites(bookie))) return bookie;
     }
     return undefined;
+  }
+
+  /** A bookie that is cut off from the metadata loses its registration, but still accepts writers. */
+  private *mayAcceptWrites(bookie: BookieId): Task<boolean> {
+    const { clock, limits } = this.context;
+    // A force stores nothing.
+    const response = yield* callBookie(this.context, bookie, { type: "force", ledgerId: 0n });
+    if (response?.status === "EOK") this.writableAt.set(bookie, clock.monotonic());
+    if (response !== undefined) return response.status === "EOK";
+    const silence = clock.monotonic() - (this.writableAt.get(bookie) ?? Number.NEGATIVE_INFINITY);
+    return silence < silentTimeoutsMin * limits.readTimeout;
   }
 
   /**
