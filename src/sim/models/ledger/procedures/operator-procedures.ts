@@ -24,6 +24,8 @@ const procedures = ["metadataRestore", "cookieRestore", "cutOffDecommission"] as
 const patience: Micros = 4 * second;
 /** A decommission outlasts the short partition. It gives up during the long one. */
 const [shortPartition, longPartition] = [8 * second, readOnlyWithin + 5 * second];
+/** A long partition that began later would end early, with the faults. */
+const longPartitionsUntil: Micros = 15 * second;
 
 /**
  * Runs, one at a time, the procedures after which a bookie may lack fences. They lose data or metadata on purpose,
@@ -135,7 +137,8 @@ class Operator {
     yield* this.awaitResponse(context, id);
     const reachedAt = world.now();
     cluster.watch(id).isLeaving = true;
-    cluster.cutOff(machine, dice.oneIn(4) ? longPartition : shortPartition);
+    const isLong = reachedAt < longPartitionsUntil && dice.oneIn(2);
+    cluster.cutOff(machine, isLong ? longPartition : shortPartition);
     yield* pause(host.clock, 1.5 * cluster.sessionTimeout);
     // The response to the last step of an attempt may be lost.
     yield* retried(host.clock, function* () {
