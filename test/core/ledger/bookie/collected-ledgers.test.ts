@@ -3,7 +3,8 @@ import { viewOf } from "#core/base/bytes";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { CollectedLedgers } from "#core/ledger/bookie/serve/collected-ledgers";
-import { NodeCluster } from "../support/node-cluster.ts";
+import { masterKeyOf } from "#core/ledger/protocol/digest";
+import { NodeCluster, password } from "../support/node-cluster.ts";
 
 const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
 
@@ -48,6 +49,33 @@ describe("a bookie that has collected a ledger", () => {
       expect([...host.node.entries.ledgers.keys()]).to.deep.equal([older.ledgerId]);
     });
 
+    it(`refuses its writer after a power loss has torn the records of a late fence${when}`, () => {
+      const { cluster, writer } = collected();
+      const [host] = cluster.bookies;
+      // The fence creates the ledger again, and only that first record survives.
+      host.node.entries.create(writer.ledgerId, masterKeyOf(password));
+      cluster.run(host.node.entries.journal.allDurable());
+      host.kill("power");
+      host.start();
+      cluster.until(() => host.isServing, "a start");
+      expect(host.node.entries.ledgers.get(writer.ledgerId)).to.include({ fenced: false });
+      const body = new Uint8Array(32);
+      viewOf(body).setBigInt64(0, writer.ledgerId);
+      const add = {
+        type: "add",
+        ledgerId: writer.ledgerId,
+        entryId: 0,
+        masterKey: masterKeyOf(password),
+        body,
+      };
+      const statuses = ["RECOVERY_ADD", undefined].map((flag) =>
+        cluster.call((done) =>
+          host.node.bookie.handle({ ...add, flag }, ({ status }) => done(undefined, status)),
+        ),
+      );
+      expect(statuses).to.deep.equal(["EFENCED", "EFENCED"]);
+    });
+
     it(`accepts an older ledger's first entry${when}`, () => {
       const { cluster, older } = collected();
       expect(cluster.append(older)).to.equal(0);
@@ -89,7 +117,7 @@ describe("a bookie that has collected a ledger", () => {
       body: new Uint8Array(1),
     };
     collected.lookUp(request, () => undefined);
-    stored.set(1n, {});
+    stored.set(1n, { fenced: true });
     expect(collected.doubtful(request)).to.equal(request);
     collected.stop();
     expect(collected.doubtful(request)).to.equal(undefined);

@@ -7,6 +7,7 @@ import type { AddRequest, BookieRequest, WriteLacRequest } from "../../protocol/
 import type { Status } from "../../protocol/status.ts";
 import { needsFence } from "../identity/lost-fences.ts";
 import type { MetadataGuard } from "../identity/metadata-guard.ts";
+import type { LedgerState } from "../store/ledger-state.ts";
 
 /** Older ids are folded into a bound. */
 const rememberedMax = 65_536;
@@ -25,7 +26,7 @@ export type Finding = Refusal | "needs-fence" | undefined;
 export interface CollectedLedgersOptions {
   readonly metadata: Pick<LedgerStore, "find">;
   readonly guard: Pick<MetadataGuard, "isVerified" | "areFencesChecked" | "mayHaveLostFences" | "enrolled">;
-  readonly stored: ReadonlyMap<bigint, unknown>;
+  readonly stored: ReadonlyMap<bigint, LedgerState>;
   /** The highest ids that the bookie may have stored before this start. */
   readonly highestIds: IdBounds;
 }
@@ -81,7 +82,7 @@ export class CollectedLedgers {
   doubtful(request: BookieRequest): StoreRequest | undefined {
     if (request.type !== "write-lac" && request.type !== "add") return undefined;
     const { ledgerId } = request;
-    const isStored = this.options.stored.has(ledgerId);
+    const isStored = this.isStored(ledgerId);
     if (request.type === "add" && request.flag === "RECOVERY_ADD" && isStored) return undefined;
     // A fence may have created the ledger during the lookup. Later requests must not overtake those that wait.
     return this.mayInclude(ledgerId) || this.waiting.has(ledgerId) ? request : undefined;
@@ -89,9 +90,19 @@ export class CollectedLedgers {
 
   mayInclude(ledgerId: bigint): boolean {
     if (this.remembered.has(ledgerId)) return true;
-    const { stored, guard } = this.options;
-    if (stored.has(ledgerId)) return !guard.areFencesChecked;
+    const { guard } = this.options;
+    if (this.isStored(ledgerId)) return !guard.areFencesChecked;
     return ledgerId <= this.bounds[rangeOf(ledgerId)] || guard.mayHaveLostFences;
+  }
+
+  /**
+   * A master key alone does not count. A fence journals the key of an unknown ledger first, and a power loss may keep
+   * only that record.
+   */
+  private isStored(ledgerId: bigint): boolean {
+    const ledger = this.options.stored.get(ledgerId);
+    if (ledger === undefined) return false;
+    return ledger.fenced || ledger.lastEntryId >= 0 || ledger.explicitLac !== undefined;
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
