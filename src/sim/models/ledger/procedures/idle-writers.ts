@@ -10,6 +10,7 @@ import { type BookieId, namesBookie } from "../../../../core/ledger/metadata/led
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
 
 const retryDelay: Micros = 200 * millisecond;
+const entriesPerLedger = 6;
 const password = new Uint8Array(0);
 /** With a single copy, one lost fence is enough for an acknowledgement. */
 const singleCopy: CreateLedger = {
@@ -54,16 +55,17 @@ export class IdleWriters {
     this.registry = registry;
   }
 
-  /** Creates ledgers with one entry each, until `count` of them are on this bookie. */
+  /** Creates ledgers with a few entries each, until `count` of them are on this bookie. */
   *write(bookie: BookieId, count: number): Task<void> {
     for (let left = count; left > 0; yield* pause(this.clock, retryDelay / 4)) {
       const writer = yield* retried(this.clock, () =>
         wait<LedgerWriter>((done) => this.ledgers.create(singleCopy, done)),
       );
       this.open.push(writer);
-      if (!(yield* append(writer))) continue;
-      this.acked += 1;
-      if (namesBookie(writer.metadata, bookie)) left -= 1;
+      let entries = 0;
+      while (entries < entriesPerLedger && (yield* append(writer))) entries += 1;
+      this.acked += entries;
+      if (entries === entriesPerLedger && namesBookie(writer.metadata, bookie)) left -= 1;
     }
   }
 
