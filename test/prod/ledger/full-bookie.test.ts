@@ -1,52 +1,60 @@
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
 import { Processes } from "#bench/servers/processes";
-import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
+import type { Server } from "#bench/servers/server";
+import { type StreamCluster, startStreamCluster } from "#bench/servers/stream-cluster";
 import { SmallDisk } from "#bench/support/small-disk";
 import { eventually } from "../../e2e/support/cluster.ts";
-import { run } from "../../e2e/support/run.ts";
 import { skipLoudly } from "../../support/skip.ts";
-import { projectRoot } from "../../support/sources.ts";
 
 /** Space for one journal segment, the next one, and little more. */
 const mebibytes = 160;
 const entry = new Uint8Array(256 * 1_024).fill(65);
 const password = "secret";
+/** A checkpoint that ran out of disk space is retried at this interval. */
+const flushIntervalMs = 300;
+/** Many checkpoint retries, and several measurements of the disk, which are a second apart. */
+const settleMs = 8_000;
 
 describe("a bookie whose disk is full @slow", function () {
   this.timeout(120_000);
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-full-bookie-"));
-  const disk = new SmallDisk(path.join(directory, "bookie-1"));
-  let cluster: DlogLocal;
+  let processes: Processes;
+  let disk: SmallDisk;
+  let cluster: StreamCluster;
+  let small: Server;
   let client: LedgerClient;
 
   before(async function () {
-    const refused = disk.mount(mebibytes);
-    if (refused !== undefined) skipLoudly(this, `this user cannot mount a small disk: ${refused}`);
-    cluster = await startDlogLocal(new Processes(directory));
-    client = new LedgerClient({ zkServers: cluster.servers, ledgersRoot: "/messaging/bookkeeper/ledgers" });
+    processes = Processes.temporary("full-bookie");
+    cluster = await startStreamCluster(processes);
+    small = await cluster.startBookie([`flushInterval=${flushIntervalMs}`], (directory) => {
+      disk = new SmallDisk(directory);
+      const refused = disk.mount(mebibytes);
+      if (refused !== undefined) skipLoudly(this, `this user cannot mount a small disk: ${refused}`);
+    });
+    await Promise.all([cluster.startBookie(), cluster.startBookie()]);
+    client = new LedgerClient(cluster.cluster);
   });
   after(async () => {
     await client?.close();
-    await cluster?.stop();
-    disk.unmount();
-    fs.rmSync(directory, { recursive: true, force: true });
+    await processes.stop();
+    disk?.unmount();
+    await processes.dispose();
   });
 
   const readOnlyBookies = async (): Promise<number> => {
-    const env = { BOOKIE_CONF: path.join(directory, "bookie-2.conf") };
-    const program = path.join(projectRoot, "dist/cli/dlog.js");
-    const { code, stdout, stderr } = await run(process.execPath, [program, "bkshell", "listbookies", "-ro"], {
-      env,
-    });
-    expect(code, stderr.toString()).to.equal(0);
-    return stdout
-      .toString()
-      .split("\n")
-      .filter((line) => line.includes("read-only")).length;
+    const listed = await cluster.bkshell(small, "listbookies", "-ro");
+    return listed.split("\n").filter((line) => line.includes("read-only")).length;
+  };
+
+  /**
+   * A bookie can be read-only before it is full. If the journal's next segment runs out of space while it is being
+   * preallocated, the journal deletes it. The next checkpoint then succeeds, and the bookie is writable again.
+   */
+  const staysReadOnly = async (): Promise<boolean> => {
+    const until = performance.now() + settleMs;
+    while ((await readOnlyBookies()) > 0) if (performance.now() > until) return true;
+    return false;
   };
 
   it("refuses new entries, serves reads and recoveries, and accepts entries again once there is space", async () => {
@@ -55,9 +63,9 @@ describe("a bookie whose disk is full @slow", function () {
     for (let n = 0; n < 3; n++) await open.append(`${n}`);
     const large = await client.create({ ...all, ackQuorumSize: 2 });
     // The other two keep accepting entries.
-    for (let n = 0; n < 2 * mebibytes && (await readOnlyBookies()) === 0; n += 16)
+    for (let n = 0; n < 2 * mebibytes && !(await staysReadOnly()); n += 16)
       await Promise.all(Array.from({ length: 64 }, () => large.append(entry)));
-    expect(await readOnlyBookies()).to.equal(1);
+    expect(await readOnlyBookies(), small.logFrom(0)).to.equal(1);
     await large.close();
 
     // No spare bookie can replace the full one, so the recovery needs it.
