@@ -32,7 +32,7 @@ interface Waiting {
 
 export class Streams implements SimService {
   readonly roles: SimService["roles"];
-  readonly restWithin: Micros = 40 * second;
+  readonly restWithin: Micros;
   readonly run: StreamRun;
   private readonly registry: LedgerRegistry;
   /** The clients of each machine since its last restart. */
@@ -46,6 +46,8 @@ export class Streams implements SimService {
       yield* prepareNamespace(metadata);
       yield* addRetiredBookie(metadata, "/ledgers");
     });
+    // The final checks abandon a segment. A sweep completes it once it is old, and only then can it age and expire.
+    this.restWithin = (settings.config.retention.expiresIdle === true ? 60 : 40) * second;
     const models = new NamespaceModel(world, cluster, settings.config.retention);
     this.run = {
       world,
