@@ -1,6 +1,7 @@
 import { forEachInPool, type Task } from "../base/task.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 import { retried } from "../io/metadata-retries.ts";
+import { chosenIdsNode } from "../ledger/metadata/chosen-ids.ts";
 import type { AclStore, VersionedAcl } from "../metadata/acl-store.ts";
 import { permissions } from "../metadata/codes.ts";
 import type { Acl } from "../metadata/records.ts";
@@ -49,7 +50,8 @@ export class AclBackup {
 
   /** Call it once the ledgers are copied, so that the parents of all of them exist. */
   *addRoot(root: string): Task<void> {
-    const found = yield* this.readTree(this.stores?.ledgers, root, (name) => !ledgerNamePattern.test(name));
+    const isWanted = (name: string): boolean => !ledgerNamePattern.test(name) && name !== chosenIdsNode;
+    const found = yield* this.readTree(this.stores?.ledgers, root, isWanted);
     yield* this.write(
       "ledgers",
       [...found].map(([path, acl]) => [path.slice(root.length), acl]),

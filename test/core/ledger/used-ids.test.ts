@@ -5,7 +5,7 @@ import { ensureNode } from "#core/ledger/metadata/ledger-ids";
 import { NodeCluster, root } from "./support/node-cluster.ts";
 
 const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
-const used = "has been used before";
+const used = "has been used or assigned before";
 const create = (cluster, ledgerId) => cluster.create({ ...single, ledgerId });
 const remove = (cluster, ledgerId) => cluster.call((done) => cluster.client.remove(ledgerId, done));
 

@@ -1,6 +1,6 @@
 import { type Task, wait } from "../../base/task.ts";
 import { isMetadataFault, type Metadata, type MetadataOperation, type ZnodeStat } from "../../io/metadata.ts";
-import { createBelow } from "./ledger-ids.ts";
+import { createBelow, isIssued } from "./ledger-ids.ts";
 import { ledgerPath } from "./ledger-path.ts";
 
 // Requests and entries identify a ledger by its id alone. If two ledgers had one id, the writer and the entries of the
@@ -12,9 +12,11 @@ import { ledgerPath } from "./ledger-path.ts";
 
 const nothing: Uint8Array = new Uint8Array(0);
 
+export const chosenIdsNode = "chosen-ids";
+
 /** Apache's tools expect no other children of the cluster's root, and delete this directory when they format it. */
 function recordOf(id: bigint): string {
-  return `underreplication/chosen-ids/${ledgerPath("hierarchical", id)}-id`;
+  return `underreplication/${chosenIdsNode}/${ledgerPath("hierarchical", id)}-id`;
 }
 
 /**
@@ -30,13 +32,18 @@ export function* reserveId(metadata: Metadata, root: string, id: bigint): Task<M
   return { type: "set", path: `${root}/${recordOf(id)}`, data: nothing, version: 0 };
 }
 
-/** Does nothing if the use is already recorded. */
+/**
+ * Keeps the id of a ledger that has existed from being chosen again. A refusal is ignored: servers that store nothing
+ * more must still delete ledgers, and deleting needs no other permission.
+ */
 export function* recordUse(metadata: Metadata, root: string, id: bigint): Task<void> {
-  const use = yield* reserveId(metadata, root, id);
   try {
+    if (yield* isIssued(metadata, root, id)) return;
+    const use = yield* reserveId(metadata, root, id);
     yield* wait((done) => metadata.multi([use], done));
   } catch (fault) {
-    if (!isMetadataFault(fault, "bad-version")) throw fault;
+    const ignored = ["bad-version", "not-authorised", "refused"] as const;
+    if (!ignored.some((code) => isMetadataFault(fault, code))) throw fault;
   }
 }
 

@@ -34,7 +34,7 @@ export function isUnmetCondition(fault: unknown): boolean {
 }
 
 export function usedIdFault(id: bigint): LedgerFault {
-  const text = `ledger id ${id} has been used before, and cannot be used again even if its ledger was deleted`;
+  const text = `ledger id ${id} has been used or assigned before, and cannot be chosen even if no such ledger exists now`;
   return new LedgerFault("ledger-exists", text);
 }
 
@@ -205,8 +205,8 @@ export class LedgerStore {
       yield* withRetries(port, () => forEachConcurrently(reads, reads.length, (read) => read(this)));
       if (exists && !isCounted) yield* withRetries(port, () => recordUse(port, root, id));
     } catch (fault) {
-      // Deleting needs no other permission, and servers that refuse to store more must still delete.
-      if (!isMetadataFault(fault, "not-authorised") && !isMetadataFault(fault, "refused")) throw fault;
+      // Deleting needs no permission to read.
+      if (!isMetadataFault(fault, "not-authorised")) throw fault;
     }
     return exists;
   }

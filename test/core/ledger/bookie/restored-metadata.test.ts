@@ -175,6 +175,22 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.append(c.create({ ledgerId: 2n ** 61n }))).to.equal(0);
   });
 
+  for (const orphans of ["keep", "delete"])
+    it(`refuses the chosen ids of orphans after the decision to ${orphans} them`, () => {
+      const c = new Cluster();
+      const backup = c.ensemble.copy();
+      const ids = [5_000_000n, 2n ** 53n];
+      for (const ledgerId of ids) c.append(c.create({ ledgerId }));
+      c.pass(rounds);
+      c.switchTo(backup);
+      c.pass(rounds);
+      c.accept(orphans);
+      for (const ledgerId of ids) {
+        expect(() => c.create({ ledgerId })).to.throw("has been used");
+        expect(c.append(c.create({ ledgerId: ledgerId + 1n }))).to.equal(0);
+      }
+    });
+
   it("accepts a bookie that is newer than the backup once its cookie is recreated", () => {
     const c = new Cluster();
     const backup = c.ensemble.copy();

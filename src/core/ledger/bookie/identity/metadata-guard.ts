@@ -5,6 +5,7 @@ import { type Disk, DiskFault, isFull } from "../../../io/disk.ts";
 import { type Fault, rethrowBug } from "../../../io/faults.ts";
 import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../../../io/metadata.ts";
 import { PeriodicTask, type TaskPorts } from "../../../io/periodic-task.ts";
+import { recordUse } from "../../metadata/chosen-ids.ts";
 import { counterIdMax, type IdBounds } from "../../metadata/ledger-ids.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
@@ -319,6 +320,11 @@ export class MetadataGuard {
       if (!isSame) yield* this.records.publish(id, reportOf(found, token, this.highestLedgerId));
       this.reported = { token, connection, at: clock.monotonic() };
       return;
+    }
+    // The restore has dropped the records of their ids, so a new ledger could inherit their entries.
+    for (const orphan of found.orphans) {
+      yield* recordUse(this.options.metadata, this.options.root, orphan);
+      this.checkRunning();
     }
     // Fence them: their writers may still be running, and any entries that they add would be unreachable.
     yield* fenceAll(store, [...found.orphans, ...found.reused]);
