@@ -1,4 +1,4 @@
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
@@ -10,6 +10,7 @@ import { freePorts } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
 
 const dlog = path.join(projectRoot, "dist/cli/dlog.js");
+const quorumlog = path.join(projectRoot, "dist/cli/quorumlog.js");
 
 describe("e2e: accidents around a bookie", function () {
   this.timeout(120_000);
@@ -129,4 +130,42 @@ describe("e2e: accidents around a bookie", function () {
       expect(outcome).to.not.equal("none");
       expect(await bkshell("listbookies", "-a")).to.equal("");
     }));
+
+  it("refuses a fenced writer on an erased bookie that is newer than the restored metadata", async () => {
+    const erase = (...names: string[]): void => {
+      for (const name of names) fs.rmSync(`${home}/${name}`, { recursive: true, force: true });
+    };
+    await Promise.all([kill("bookie"), kill("metadata")]);
+    erase("metadata", "journal", "ledgers");
+    await startMetadata();
+    await bkshell("metaformat", "-n", "-f");
+    execFileSync(process.execPath, [
+      quorumlog,
+      "backup",
+      "--data",
+      `${home}/metadata`,
+      "--to",
+      `${home}/early`,
+    ]);
+    await startBookie();
+    await withClient(async (client) => {
+      const writer = await client.create({ ensembleSize: 1 });
+      await writer.append("before");
+      await withClient((other) => other.open(writer.ledgerId));
+      await Promise.all([kill("bookie"), kill("metadata")]);
+      erase("metadata", "journal", "ledgers");
+      execFileSync(process.execPath, [
+        quorumlog,
+        "restore",
+        "--from",
+        `${home}/early`,
+        "--data",
+        `${home}/metadata`,
+      ]);
+      await startMetadata();
+      await startBookie();
+      await untilPage("readyz", /"ready":true/);
+      expect(await failure(writer.append("after"))).to.equal("ledger-fenced");
+    });
+  });
 });

@@ -1,7 +1,8 @@
 import { type Task, wait } from "../../base/task.ts";
-import { isMetadataFault, type Metadata, type MetadataOperation, type ZnodeStat } from "../../io/metadata.ts";
+import { isMetadataFault, type Metadata, type MetadataOperation } from "../../io/metadata.ts";
 import { createBelow, isIssued } from "./ledger-ids.ts";
 import { ledgerPath } from "./ledger-path.ts";
+import { znodeExists } from "./unless-missing.ts";
 
 // Requests and entries identify a ledger by its id alone. If two ledgers had one id, the writer and the entries of the
 // deleted one could replace entries of the other. So an id is used once.
@@ -47,13 +48,6 @@ export function* recordUse(metadata: Metadata, root: string, id: bigint): Task<v
   }
 }
 
-export function* isReserved(metadata: Metadata, root: string, id: bigint): Task<boolean> {
-  try {
-    const path = `${root}/${recordOf(id)}`;
-    return (yield* wait<ZnodeStat | undefined>((done) => metadata.exists(path, done))) !== undefined;
-  } catch (fault) {
-    // Only a znode that exists can deny access.
-    if (isMetadataFault(fault, "not-authorised")) return true;
-    throw fault;
-  }
+export function isReserved(metadata: Metadata, root: string, id: bigint): Task<boolean> {
+  return znodeExists(metadata, `${root}/${recordOf(id)}`);
 }

@@ -1,5 +1,5 @@
 import { type Call, type Task, wait } from "../../base/task.ts";
-import { isMetadataFault, type Metadata, type Znode } from "../../io/metadata.ts";
+import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../../io/metadata.ts";
 import { withRetries } from "../../io/metadata-retries.ts";
 
 /** Awaits one call to the metadata. @returns undefined if the znode does not exist. */
@@ -8,6 +8,16 @@ export function* unlessMissing<T>(call: Call<T>): Task<T | undefined> {
     return yield* wait<T>(call);
   } catch (fault) {
     if (isMetadataFault(fault, "no-node")) return undefined;
+    throw fault;
+  }
+}
+
+/** Needs no permission to read the znode, because only one that exists can deny access. */
+export function* znodeExists(metadata: Metadata, path: string): Task<boolean> {
+  try {
+    return (yield* wait<ZnodeStat | undefined>((done) => metadata.exists(path, done))) !== undefined;
+  } catch (fault) {
+    if (isMetadataFault(fault, "not-authorised")) return true;
     throw fault;
   }
 }

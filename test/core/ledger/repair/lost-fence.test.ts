@@ -7,8 +7,10 @@ import { recreateCookie } from "#core/ledger/bookie/identity/identity";
 import { WatermarkFile } from "#core/ledger/bookie/identity/watermark";
 import { salvage } from "#core/ledger/bookie/salvage/salvage";
 import { readWholeFile } from "#core/ledger/bookie/small-file";
+import { ensureNode } from "#core/ledger/metadata/ledger-ids";
 import { namesBookie } from "#core/ledger/metadata/ledger-metadata";
 import { masterKeyOf } from "#core/ledger/protocol/digest";
+import { restorePath } from "#core/metadata/restore-znode";
 import { journal } from "#sim/models/ledger/bookies";
 import { type BookieHost, NodeCluster, password, root } from "../support/node-cluster.ts";
 import { Cluster, collectInterval, rounds } from "../support/switched-cluster.ts";
@@ -195,6 +197,25 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
     awaitReady(cluster, host);
     expect(() => cluster.append(writer)).to.throw("fenced");
   });
+
+  for (const isReadable of [true, false])
+    it(`refuses the writer if only ${isReadable ? "the" : "a protected"} znode of the metadata servers reveals that restore`, () => {
+      const cluster = new Cluster();
+      const backup = cluster.ensemble.copy();
+      const host = cluster.addBookie({ collectInterval });
+      awaitReady(cluster, host);
+      let writer = cluster.create(single);
+      while (!namesBookie(cluster.stored(writer.ledgerId), host.id)) writer = cluster.create(single);
+      cluster.call((done) => cluster.client.open(writer.ledgerId, { password, recover: true }, done));
+      for (const bookie of cluster.bookies.splice(0)) bookie.kill();
+      cluster.switchTo(backup);
+      cluster.pass(rounds);
+      cluster.run(ensureNode(cluster.session, "", restorePath.slice(1)));
+      host.restartWithNewDisk();
+      if (!isReadable) deny(host, restorePath);
+      awaitReady(cluster, host);
+      expect(() => cluster.append(writer)).to.throw("fenced");
+    });
 
   it("does not fence a live writer if its first start after an upgrade meets older metadata", () => {
     const cluster = new Cluster();

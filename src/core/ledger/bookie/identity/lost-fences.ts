@@ -1,9 +1,11 @@
 import { forEachConcurrently, type Task, wait } from "../../../base/task.ts";
 import type { ZnodeStat } from "../../../io/metadata.ts";
+import { restorePath } from "../../../metadata/restore-znode.ts";
 import { LedgerFault } from "../../fault.ts";
 import { type BookieId, lastFragment } from "../../metadata/ledger-metadata.ts";
 import type { LedgerStore, VersionedMetadata } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
+import { znodeExists } from "../../metadata/unless-missing.ts";
 import { findForRepair } from "../../repair/unreadable.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 
@@ -19,12 +21,14 @@ export interface EnrolledBookie {
 /**
  * Whether the cluster has lost any cookie, so that a bookie may have had a former disk. Every release, and Apache's tools,
  * delete a bookie's cookie before its id serves from another disk. They do not record whose cookie it was, but the parent
- * znode counts the deletions. A restore of the metadata drops cookies without counting them.
+ * znode counts the deletions. A restore of the metadata drops cookies without counting them. Our servers record it, and
+ * otherwise the reports of other bookies show it.
  * @throws MetadataFault
  */
 export function* mayHaveLostCookies({ port, root }: LedgerStore): Task<boolean> {
   const stat = yield* wait<ZnodeStat | undefined>((done) => port.exists(`${root}/cookies`, done));
   if (stat === undefined || stat.childrenVersion !== stat.childrenCount) return true;
+  if (yield* znodeExists(port, restorePath)) return true;
   return yield* new RestoreRecords(port, root).wasEverReported();
 }
 

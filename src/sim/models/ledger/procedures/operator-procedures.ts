@@ -6,8 +6,10 @@ import { pause } from "../../../../core/io/pause.ts";
 import { decommission, readOnlyWithin } from "../../../../core/ledger/admin/decommission.ts";
 import { recreateCookie } from "../../../../core/ledger/bookie/identity/identity.ts";
 import type { ClientContext } from "../../../../core/ledger/client/context.ts";
+import { ensureNode } from "../../../../core/ledger/metadata/ledger-ids.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import { callBookie, isResponsive } from "../../../../core/ledger/repair/copies.ts";
+import { restorePath } from "../../../../core/metadata/restore-znode.ts";
 import { type Dice, worldDice } from "../../../engine/dice.ts";
 import type { ClientHost } from "../../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../../engine/service.ts";
@@ -74,7 +76,7 @@ class Operator {
       fault.struck(cluster.machineOf(id));
       this.step = `the procedure ${fault.kind} on ${id} has not ended`;
       yield* writers.write(id, 2);
-      if (name === "metadataRestore") yield* this.restoreMetadata(id, backup);
+      if (name === "metadataRestore") yield* this.restoreMetadata(context, id, backup);
       else if (name === "cookieRestore") yield* this.restoreCookie(context, id);
       else yield* this.decommissionCutOff(context, id);
       offline.release();
@@ -89,9 +91,12 @@ class Operator {
     this.step = undefined;
   }
 
-  /** The backup predates the bookie, so the restore drops its cookie without a trace. The bookie is then erased. */
-  private *restoreMetadata(id: BookieId, backup: SimEnsemble): Task<void> {
-    const { cluster, offline, host } = this;
+  /**
+   * The backup predates the bookie, so the restore drops its cookie. The bookie is then erased. It learns of the restore
+   * either from the metadata servers or from the reports of the other bookies.
+   */
+  private *restoreMetadata({ store }: ClientContext, id: BookieId, backup: SimEnsemble): Task<void> {
+    const { cluster, offline, host, dice } = this;
     const { singleTree, root } = cluster;
     const others = cluster.bookieIds.filter((other) => other !== id);
     yield* this.writers.recover();
@@ -104,7 +109,11 @@ class Operator {
     yield* offline.stop(host.clock, id);
     for (const other of others) Object.assign(cluster.watch(other), { mayBeRestored: true, kept: [] });
     singleTree.restore(backup);
-    yield* this.awaitWritable(others);
+    if (dice.oneIn(2)) {
+      for (const other of others) cluster.cutOff(cluster.machineOf(other), shortPartition);
+      // This ensemble has no log to restore. The scenario `restore` checks the znode of complete servers.
+      yield* retried(host.clock, () => ensureNode(store.port, "", restorePath.slice(1)));
+    } else yield* this.awaitWritable(others);
     this.erase(id);
   }
 
