@@ -8,18 +8,24 @@ import { namespace } from "./stream-settings.ts";
 const releaseWithin: Micros = second;
 const apacheLock = /^\/(.+)\/<default>\/lock\/member_.*_s\d+_\d+$/;
 
+interface CreatedLock {
+  readonly path: string;
+  isSessionExpired: boolean;
+}
+
 /** Follows the locks that one proxy knows it has created, and has not tried to delete. */
 export class LockMonitor {
   private readonly process: StreamProcess;
-  /** By path: whether the lock's session has expired. */
-  private readonly locks = new Map<string, boolean>();
+  /** By path. A stream that was deleted and created again repeats the paths of its former locks. */
+  private readonly locks = new Map<string, CreatedLock>();
 
   constructor(process: StreamProcess) {
     this.process = process;
     const { metadata } = process;
     observe(metadata, "create", (call, path, _data, _kind, done) =>
       call.before(done, (error, created) => {
-        if (error === undefined && path.includes("/<default>/lock/")) this.locks.set(created, false);
+        if (error === undefined && path.includes("/<default>/lock/"))
+          this.locks.set(created, { path: created, isSessionExpired: false });
       }),
     );
     observe(metadata, "remove", (_call, path) => this.locks.delete(path));
@@ -32,21 +38,22 @@ export class LockMonitor {
       }
     });
     metadata.onSession((state) => {
-      if (state === "expired") for (const path of this.locks.keys()) this.locks.set(path, true);
+      if (state === "expired") for (const lock of this.locks.values()) lock.isSessionExpired = true;
     });
   }
 
-  private locksOf({ name }: StreamModel): readonly string[] {
+  private locksOf({ name }: StreamModel): readonly CreatedLock[] {
     const parent = `${this.process.store.pathOf(name)}/lock/`;
-    return [...this.locks.keys()].filter((path) => path.startsWith(parent));
+    return [...this.locks.values()].filter(({ path }) => path.startsWith(parent));
   }
 
   /** The proxy has lost the stream, has failed to open it, or has named another owner. */
   expectRelease(model: StreamModel, result: string): void {
     const { clock, run, name } = this.process;
-    for (const path of this.locksOf(model))
+    for (const lock of this.locksOf(model))
       clock.at(clock.monotonic() + releaseWithin, () => {
-        if (this.locks.get(path) === false && run.cluster.ensemble.view(path) !== undefined)
+        const isKept = this.locks.get(lock.path) === lock && !lock.isSessionExpired;
+        if (isKept && run.cluster.ensemble.view(lock.path) !== undefined)
           model.fail(
             "stream-resources-are-released",
             `${name} keeps its lock after responding with ${result}`,
