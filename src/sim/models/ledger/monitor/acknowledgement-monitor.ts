@@ -38,6 +38,10 @@ export class AcknowledgementMonitor implements ClientRequestObserver {
     };
     observe(client.metadata, "set", (call, path, _data, _version, done) => follow(call, path, done));
     observe(client.metadata, "multi", (call, [first], done) => follow(call, first?.path ?? "", done));
+    // A writer also drops a bookie that is far behind, although none of its responses was an error.
+    observe(client.ledgers.bookies, "withdrawAdds", (_call, bookie, ledgerId) =>
+      this.watched.get(ledgerId)?.failed.add(bookie),
+    );
   }
 
   receiving({ bookie, request }: SentRequest, response: BookieResponse | undefined): void {
