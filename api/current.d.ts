@@ -2932,9 +2932,6 @@ declare const occasionalFaults: {
   readonly readOnlyBookie: "a bookie starts as read-only";
   readonly bookieWithoutBatches: "a bookie starts as one that accepts no batches of adds";
   readonly oldWatermark: "a bookie starts with a watermark as release 0.5 wrote it";
-  readonly metadataRestore: "an operator restores metadata that is older than a bookie, and erases that bookie";
-  readonly cookieRestore: "an operator starts a bookie from an old copy of its disk, with `restorecookie`";
-  readonly cutOffDecommission: "an operator decommissions a running bookie that is cut off from the metadata";
   readonly startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode";
   readonly protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode";
   readonly backgroundBug: "a bookie starts, and its garbage collector throws a bug";
@@ -2963,6 +2960,9 @@ declare const occasionalFaults: {
   readonly proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart";
   readonly workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s";
   readonly lateReport: "a metadata server's report about its sessions fails, and is appended up to 4 s later";
+  readonly metadataRestore: "an operator restores metadata that is older than a bookie, and erases that bookie";
+  readonly cookieRestore: "an operator starts a bookie from an old copy of its disk, with `restorecookie`";
+  readonly cutOffDecommission: "an operator decommissions a running bookie that is cut off from the metadata";
 };
 
 declare function parseDlsn(text: string): Dlsn;

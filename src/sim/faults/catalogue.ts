@@ -98,9 +98,6 @@ const occasionalFaults = {
   readOnlyBookie: "a bookie starts as read-only",
   bookieWithoutBatches: "a bookie starts as one that accepts no batches of adds",
   oldWatermark: "a bookie starts with a watermark as release 0.5 wrote it",
-  metadataRestore: "an operator restores metadata that is older than a bookie, and erases that bookie",
-  cookieRestore: "an operator starts a bookie from an old copy of its disk, with `restorecookie`",
-  cutOffDecommission: "an operator decommissions a running bookie that is cut off from the metadata",
   startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode",
   protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode",
   backgroundBug: "a bookie starts, and its garbage collector throws a bug",
@@ -129,6 +126,9 @@ const occasionalFaults = {
   proxyRestart: "a gRPC proxy has run for a moment, and is replaced in a planned restart",
   workerStall: "a queue worker has run for a moment, and its process stalls for up to 3 s",
   lateReport: "a metadata server's report about its sessions fails, and is appended up to 4 s later",
+  metadataRestore: "an operator restores metadata that is older than a bookie, and erases that bookie",
+  cookieRestore: "an operator starts a bookie from an old copy of its disk, with `restorecookie`",
+  cutOffDecommission: "an operator decommissions a running bookie that is cut off from the metadata",
 } as const;
 
 export type PeriodicFault = keyof typeof periodicFaults;
