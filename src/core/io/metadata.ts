@@ -62,6 +62,12 @@ export type NodeKind = "persistent" | "ephemeral" | "persistent-sequential" | "e
 
 export const anyVersion = -1;
 
+/**
+ * Exists in an ensemble of our servers that was restored or recovered. Its `mzxid` is above those of all changes
+ * before the latest restore, and below all later ones. It can be read, but is not part of the tree.
+ */
+export const restorePath = "/zookeeper/quorumlog-restore";
+
 export interface ZnodeStat {
   /** The number of data changes; 0 after creation. */
   readonly version: number;

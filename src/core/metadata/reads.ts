@@ -1,4 +1,5 @@
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
+import { restorePath } from "../io/metadata.ts";
 import { type Identity, permits, withoutDigests } from "./acl.ts";
 import { type ErrorCode, type EventType, errors, eventTypes, operations, permissions } from "./codes.ts";
 import { configPath, type EnsembleConfig } from "./ensemble-config.ts";
@@ -14,7 +15,7 @@ import {
   type SetWatches,
   setWatches,
 } from "./records.ts";
-import { restorePath, viewRestore } from "./restore-znode.ts";
+import { viewRestore } from "./restore-znode.ts";
 import { serversPath } from "./server-list.ts";
 import type { SkippedZxids } from "./snapshot.ts";
 import type { Tree } from "./tree.ts";

@@ -2,13 +2,7 @@ import type { SkippedZxids } from "./snapshot.ts";
 import type { Tree } from "./tree.ts";
 import type { ZnodeView } from "./znode.ts";
 
-/**
- * Exists in an ensemble that was restored or recovered. Its `mzxid` is above those of all changes before the latest
- * restore, and below all later ones. It can be read, but is not part of the tree.
- */
-export const restorePath = "/zookeeper/quorumlog-restore";
-
-/** @param template the stored znode that provides the ACL. */
+/** The znode at `restorePath`. @param template the stored znode that provides the ACL. */
 export function viewRestore(
   tree: Pick<Tree, "view">,
   skipped: readonly SkippedZxids[],

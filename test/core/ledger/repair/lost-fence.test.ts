@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { viewOf } from "#core/base/bytes";
 import { second } from "#core/base/units";
-import { MetadataFault } from "#core/io/metadata";
+import { MetadataFault, restorePath } from "#core/io/metadata";
 import { decommission } from "#core/ledger/admin/decommission";
 import { recreateCookie } from "#core/ledger/bookie/identity/identity";
 import { WatermarkFile } from "#core/ledger/bookie/identity/watermark";
@@ -10,7 +10,6 @@ import { readWholeFile } from "#core/ledger/bookie/small-file";
 import { ensureNode } from "#core/ledger/metadata/ledger-ids";
 import { namesBookie } from "#core/ledger/metadata/ledger-metadata";
 import { masterKeyOf } from "#core/ledger/protocol/digest";
-import { restorePath } from "#core/metadata/restore-znode";
 import { journal } from "#sim/models/ledger/bookies";
 import { type BookieHost, NodeCluster, password, root } from "../support/node-cluster.ts";
 import { Cluster, collectInterval, rounds } from "../support/switched-cluster.ts";

@@ -1,6 +1,5 @@
 import { forEachConcurrently, type Task, wait } from "../../../base/task.ts";
-import type { ZnodeStat } from "../../../io/metadata.ts";
-import { restorePath } from "../../../metadata/restore-znode.ts";
+import { restorePath, type ZnodeStat } from "../../../io/metadata.ts";
 import { LedgerFault } from "../../fault.ts";
 import { type BookieId, lastFragment } from "../../metadata/ledger-metadata.ts";
 import type { LedgerStore, VersionedMetadata } from "../../metadata/ledger-store.ts";

@@ -1,9 +1,14 @@
 import { runSteps, type Task, wait } from "../../../../core/base/task.ts";
 import { millisecond, second } from "../../../../core/base/units.ts";
-import { anyVersion, isMetadataFault, MetadataFault, type ZnodeStat } from "../../../../core/io/metadata.ts";
+import {
+  anyVersion,
+  isMetadataFault,
+  MetadataFault,
+  restorePath,
+  type ZnodeStat,
+} from "../../../../core/io/metadata.ts";
 import { pause } from "../../../../core/io/pause.ts";
 import { defaultMetadataLimits } from "../../../../core/metadata/limits.ts";
-import { restorePath } from "../../../../core/metadata/restore-znode.ts";
 import type { MetadataState } from "../../../../core/metadata/state.ts";
 import { worldDice } from "../../../engine/dice.ts";
 import type { ClientHost } from "../../../engine/scenario.ts";
