@@ -171,7 +171,7 @@ function breakLock(owner) {
 
 async function withLock(work) {
   fs.mkdirSync(buildDir, { recursive: true });
-  for (let told = false; ; ) {
+  for (let told = false; ;) {
     const owner = tryLock();
     if (owner === undefined) break;
     if (owner > 0 && !ownerIsAlive(owner)) breakLock(owner);

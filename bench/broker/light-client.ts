@@ -75,7 +75,7 @@ export class LightClient {
 
   private constructor(socket: net.Socket) {
     this.socket = socket;
-    socket.on("data", (bytes) => this.receive(bytes));
+    socket.on("data", (bytes: Buffer) => this.receive(bytes));
     socket.on("error", () => undefined);
     socket.on("close", () => {
       for (const { reject } of this.pending.values()) reject(new Error("the broker closed the connection"));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter, concatBytes } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";
@@ -143,7 +143,7 @@ export class ApacheModel {
     const acls = new Set([...this.znodes.values()].map(({ acl }) => acl));
     w.u32(acls.size);
     for (const acl of acls) aclVector.put(w.u64(aclIdOf(acl)), acl);
-    for (const unvisited = ["/"]; unvisited.length > 0; ) {
+    for (const unvisited = ["/"]; unvisited.length > 0;) {
       between();
       const path = unvisited.pop() as string;
       const znode = this.znodes.get(path);

@@ -49,7 +49,7 @@ export class PlainClient {
     this.options = options;
     this.socket = net.connect({ port: options.port, host: "127.0.0.1", noDelay: true });
     options.signal?.addEventListener("abort", () => this.socket.destroy());
-    this.socket.on("data", (bytes) => this.receive(bytes));
+    this.socket.on("data", (bytes: Buffer) => this.receive(bytes));
     this.socket.on("error", () => undefined);
     this.ended = new Promise((resolve) => {
       this.socket.once("close", () => {

@@ -234,7 +234,7 @@ export class NatsClient {
   private constructor(socket: net.Socket) {
     this.socket = socket;
     socket.setNoDelay(true);
-    socket.on("data", (bytes) => this.take(bytes));
+    socket.on("data", (bytes: Buffer) => this.take(bytes));
     socket.on("error", (error) => process.stderr.write(`nats: ${error.message}\n`));
     socket.write(
       `CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}\r\nSUB ${this.inbox}.* 1\r\n`,

@@ -37,7 +37,7 @@ async function serve(
     for (const [at, follower] of followers.entries())
       follower.on("data", (acks) => advance(at + 1, acks.length));
     socket.on("error", () => undefined);
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       for (const follower of followers) follower.write(bytes);
       const written = (error: Error | null): void => {
         if (error !== null) throw error;

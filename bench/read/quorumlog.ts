@@ -81,7 +81,7 @@ async function readQueue(
     maxMsgNums: `${pullMessages}`,
     sysFlag: "0",
   };
-  for (let offset = 0, end = 1; offset < end; ) {
+  for (let offset = 0, end = 1; offset < end;) {
     const { header, body } = await client.call(
       prepare(requests.pullMessage, { ...fields, queueOffset: `${offset}` }),
     );

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Columns } from "#simulate/columns";
 import { excerpt } from "#simulate/excerpt";
 import { namedKeys } from "#simulate/keys";
@@ -155,8 +155,8 @@ describe("the causes in a report of simulate", () => {
     expect(process.cpuUsage(before).user).to.be.below(3e6);
   }).timeout(30_000);
 
-  it("wraps any text within its column, and loses none of it", () => {
-    fc.assert(
+  it("wraps any text within its column, and loses none of it", async () => {
+    await fc.assert(
       fc.property(fc.string({ maxLength: 300, size: "max" }), fc.nat(2), (cell, column) => {
         const lines = new Columns(["a", "b", "c"], 60).cell(column, cell);
         expect(Math.max(...lines.map(({ length }) => length))).to.be.at.most(60);

@@ -81,7 +81,7 @@ describe("e2e: dlog local, and streams as a library", function () {
     expect(await first({ from: places[2] as Dlsn })).to.equal("record 2");
     expect(await first({ from: { txid: 3n } })).to.equal("record 3");
     // Readers see a record a little after its acknowledgement.
-    for (const late = Date.now() + 10_000; (await first({ from: "last" })) !== "record 4"; )
+    for (const late = Date.now() + 10_000; (await first({ from: "last" })) !== "record 4";)
       expect(Date.now()).to.be.below(late);
     // Until all bookies know that it is confirmed, a reader from the end may still get the last record.
     const awaitEndAfter = async (last: string): Promise<void> => {

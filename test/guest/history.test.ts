@@ -42,12 +42,12 @@ function hasOrder(operations, state): boolean {
 describe("the checks of a client's history", () => {
   const counter = { initial: 0, step: (count) => ({ state: count + 1, result: count + 1 }) };
 
-  it("agrees with trying every order, with unknown and rejected operations", () => {
+  it("agrees with trying every order, with unknown and rejected operations", async () => {
     const types = fc.constantFrom("read", "write", "write", "compareAndSet", "increment");
     const outcomes = fc.constantFrom("ok", "ok", "unknown", "unknown", "rejected");
     const drawn = fc.array(fc.tuple(types, outcomes, fc.nat(2), fc.nat(2), fc.nat(3)), { maxLength: 7 });
     let violations = 0;
-    void fc.assert(
+    await fc.assert(
       fc.property(drawn, (list) => {
         const operations = list.map(([type, outcome, a, b, length], n) => {
           const fields = { write: { value: a }, compareAndSet: { value: [a, b], result: length < 2 } }[

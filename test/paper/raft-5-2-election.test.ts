@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   appendFrom,
   electionMax,
@@ -23,9 +23,9 @@ describe("Raft §5.2, leader election", () => {
     expect(m.raft.view.role).to.equal("pre-candidate");
   });
 
-  it("§5.2: each election timeout is chosen at random from the whole interval", () => {
+  it("§5.2: each election timeout is chosen at random from the whole interval", async () => {
     const keys: number[] = [];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(0xffff_ffff), (draw) => {
         const m = new Machine({
           term: 1,

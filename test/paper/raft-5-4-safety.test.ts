@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   appendFrom,
   electionMax,
@@ -23,11 +23,11 @@ function restartAll(network: RaftNetwork, logs: readonly (readonly number[])[], 
 }
 
 describe("Raft §5.4, safety", () => {
-  it("§5.4.1: a vote is refused to a log that is less up to date: first by last term, then by length", () => {
+  it("§5.4.1: a vote is refused to a log that is less up to date: first by last term, then by length", async () => {
     const terms = fc
       .array(fc.integer({ min: 1, max: 4 }), { maxLength: 6 })
       .map((list) => list.sort((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(
         terms,
         fc.integer({ min: -1, max: 8 }),
@@ -212,8 +212,8 @@ describe("Raft §5.6, timing and availability", () => {
     });
   }
 
-  it("§5.6: a new leader is elected within a few election timeouts of the old one's crash", () => {
-    fc.assert(
+  it("§5.6: a new leader is elected within a few election timeouts of the old one's crash", async () => {
+    await fc.assert(
       fc.property(fc.nat(1 << 30), (salt) => {
         const draw = (member: number, key: number): number =>
           (Math.imul(Math.imul(salt ^ (member << 8), 0x85ebca6b) + key, 0x9e3779b1) >>> 1) ^ salt;

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError, assert, assertions } from "#core/base/assert";
 import type { NodeId } from "#core/base/brand";
 import type { DiskFile } from "#core/io/disk";
@@ -217,12 +217,12 @@ describe("decisions", () => {
     }
   });
 
-  it("can be removed one by one, without losing or adding another", () => {
+  it("can be removed one by one, without losing or adding another", async () => {
     const recorded = run(7, { decisions: "record" });
     const decisions = recorded.decisions ?? [];
     const names = decisions.map(({ kind, key }) => `${kind} ${key}`);
     expect(new Set(names).size, "every decision has a name of its own").to.equal(names.length);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(decisions.length - 1), (out) => {
         const left = decisions.filter((_, i) => i !== out);
         const replayed = run(7, { decisions: left, settings: recorded.settings, nodes: recorded.nodes });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { second } from "#core/base/units";
 import { calmSettings } from "#sim/faults/settings";
 import { type Attempt, type Candidate, type Failure, shrink } from "#sim/shrink/shrink";
@@ -40,8 +40,8 @@ function shrunk(
 }
 
 describe("shrinking", () => {
-  it("leaves exactly the faults that the failure needs, whichever these are", () => {
-    fc.assert(
+  it("leaves exactly the faults that the failure needs, whichever these are", async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.nat({ max: found.decisions.length - 1 }), { maxLength: 4 }), (places) => {
         const needed = places.map((place) => found.decisions[place]);
         const { smallest, minimal } = shrunk(({ decisions }) =>

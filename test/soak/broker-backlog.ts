@@ -140,7 +140,7 @@ class Backlog {
     const startedAt = performance.now();
     let read = 0;
     const work = async (_: unknown, queue: number): Promise<void> => {
-      for (let offset = 0; offset < perQueue; ) {
+      for (let offset = 0; offset < perQueue;) {
         const fields = {
           consumerGroup: "backlog",
           topic,

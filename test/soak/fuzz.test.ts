@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import { inputsShort, toSoakFailure } from "#soak/fuzz";
 import type { Decoder } from "#soak/fuzz/decoder";
@@ -10,16 +10,17 @@ import { Inputs } from "#soak/fuzz/inputs";
 
 const seed = 1;
 
-function fed(decoder: Decoder, from: number, to: number): FuzzTally {
+async function fed(decoder: Decoder, from: number, to: number): Promise<FuzzTally> {
   const tally = newTally(decoder.name);
-  for (const _ of feed(decoder, { seed, from, to }, tally));
+  for (const _ of feed(await Inputs.of(decoder, seed), { from, to }, tally));
   return tally;
 }
 
 /** The report for the first input that fails. */
-function firstOf(decoder: Decoder): string | undefined {
+async function firstOf(decoder: Decoder): Promise<string | undefined> {
   const tally = newTally(decoder.name);
-  for (const _ of feed(decoder, { seed, from: 0, to: 5_000 }, tally)) if (tally.failures.length > 0) break;
+  for (const _ of feed(await Inputs.of(decoder, seed), { from: 0, to: 5_000 }, tally))
+    if (tally.failures.length > 0) break;
   return tally.failures[0]?.what;
 }
 
@@ -43,8 +44,8 @@ describe("fuzzing, the short form of the soak @slow", () => {
   after(() => fs.rmSync(folder, { recursive: true, force: true }));
 
   for (const decoder of decoders) {
-    it(`${decoder.name} answers ${inputsShort} inputs with a value or a typed error`, () => {
-      const tally = fed(decoder, 0, inputsShort);
+    it(`${decoder.name} answers ${inputsShort} inputs with a value or a typed error`, async () => {
+      const tally = await fed(decoder, 0, inputsShort);
       expect(tally.failures).to.deep.equal([]);
       expect(tally.inputs).to.equal(inputsShort);
       // The inputs are a mix of valid and invalid.
@@ -76,9 +77,9 @@ describe("fuzzing, the short form of the soak @slow", () => {
     }
   });
 
-  it("generates the same inputs for a seed and others for another, each identified by its number", () => {
+  it("generates the same inputs for a seed and others for another, each identified by its number", async () => {
     const decoder = decoders[0] as Decoder;
-    const [one, again, other] = [1, 1, 2].map((of) => new Inputs(decoder, of));
+    const [one, again, other] = await Promise.all([1, 1, 2].map((seed) => Inputs.of(decoder, seed)));
     const numbers = [0, 7, 999_999];
     const hex = (inputs: Inputs | undefined): string[] =>
       numbers.map((n) => Buffer.from(inputs?.at(n) ?? []).toString("hex"));
@@ -86,41 +87,41 @@ describe("fuzzing, the short form of the soak @slow", () => {
     expect(hex(one)).to.not.deep.equal(hex(other));
   });
 
-  it("reports any other exception, with the input and the command that replays it", () => {
+  it("reports any other exception, with the input and the command that replays it", async () => {
     const decoder = injected(() => {
       throw new TypeError("x is undefined");
     });
-    const [failure] = fed(decoder, 0, 2_000).failures;
+    const [failure] = (await fed(decoder, 0, 2_000)).failures;
     expect(failure).to.include({ decoder: "planted", seed, what: "TypeError: x is undefined" });
     const { input, hex } = failure as { input: number; hex: string };
     expect([...Buffer.from(hex, "hex")]).to.include(7);
     const { replay } = toSoakFailure(failure as Parameters<typeof toSoakFailure>[0]);
     expect(replay).to.equal(`npm run soak -- fuzz --decoder planted --seed 1 --from ${input} --inputs 1`);
-    expect(fed(decoder, input, input + 1).failures).to.deep.equal([failure]);
+    expect((await fed(decoder, input, input + 1)).failures).to.deep.equal([failure]);
   });
 
-  it("reports a typed error that is not one of the decoder's own", () => {
+  it("reports a typed error that is not one of the decoder's own", async () => {
     const decoder = injected(() => {
       throw new LogError("disk-error", "what disk?");
     });
-    expect(firstOf(decoder)).to.contain("unexpected LogError disk-error");
+    expect(await firstOf(decoder)).to.contain("unexpected LogError disk-error");
   });
 
-  it("reports a length that is trusted before it is checked", () => {
+  it("reports a length that is trusted before it is checked", async () => {
     // Keep every buffer, so that a garbage collection during a measurement cannot hide an allocation.
     const kept: Uint8Array[] = [];
     const decoder = injected((input) => {
       kept.push(new Uint8Array(2 ** 20 + input.length));
       return input;
     });
-    expect(firstOf(decoder)).to.match(/^allocated \d+ bytes for an input of \d+/);
+    expect(await firstOf(decoder)).to.match(/^allocated \d+ bytes for an input of \d+/);
   });
 
-  it("reports a slow input", () => {
+  it("reports a slow input", async () => {
     const decoder = injected(() => {
-      for (const until = performance.now() + 220; performance.now() < until; );
+      for (const until = performance.now() + 220; performance.now() < until;);
       return undefined;
     });
-    expect(firstOf(decoder)).to.match(/^took \d+ ms, at most 200 are allowed/);
+    expect(await firstOf(decoder)).to.match(/^took \d+ ms, at most 200 are allowed/);
   });
 });

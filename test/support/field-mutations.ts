@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 
 /** A request as its encoded fields, each with the encodings of the wrong values that it can be given. */

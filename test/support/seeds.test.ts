@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 describe("property tests", () => {
   it("get the seed of the run", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /**
  * Every run generates the same cases. `npm run hunt` tries others, so a property sets no seed of its own, and

@@ -282,13 +282,7 @@ function resolveSpecifier(from: string, specifier: string): string {
 }
 
 function specifierOf(node: Node): string | undefined {
-  const call = node["callee"];
-  const carrier =
-    node.type === "CallExpression" && isNode(call) && call.type === "Import"
-      ? (node["arguments"] as unknown[])[0]
-      : (node["source"] ?? (node.type === "TSImportType" ? node["argument"] : undefined));
-  if (!isNode(carrier)) return undefined;
-  const literal = carrier.type === "TSLiteralType" ? carrier["literal"] : carrier;
+  const literal = node["source"];
   return isNode(literal) && typeof literal["value"] === "string" ? literal["value"] : undefined;
 }
 

@@ -98,7 +98,7 @@ export default async function client(sim: Simulation): Promise<History> {
   await Promise.all([direct, ...[normal, ...others].map((producer) => produce(sim, producer))]);
   if (sim.seed % 3 === 1) await loseNameServers(sim, normal);
   const isDrained = (): boolean => groups.every((group) => unconsumed(history, group).length === 0);
-  for (const deadline = Date.now() + drainMsMax; !isDrained() && Date.now() < deadline; ) await pause(500);
+  for (const deadline = Date.now() + drainMsMax; !isDrained() && Date.now() < deadline;) await pause(500);
   if (sim.seed % 3 === 2) history.probes = await runDepartures(2);
   return history;
 }

@@ -134,7 +134,7 @@ export class Episodes {
       await this.sim.crash(host);
       stopped.push(host);
     }
-    for (const deadline = Date.now() + failoverMsMax; stopped.length > 0; ) {
+    for (const deadline = Date.now() + failoverMsMax; stopped.length > 0;) {
       const [failure] = await this.writers.nextFailures();
       if (failure === undefined) break;
       if (Date.now() > deadline)

@@ -43,7 +43,7 @@ export default async function run(sim: Sim): Promise<BackupResult> {
   const backups: Backup[] = [];
   const backUpAndRestore = async (): Promise<void> => {
     // A command that was interrupted is repeated with the same directory.
-    for (let n = 0; sim.faulty || backups.length === 0; ) {
+    for (let n = 0; sim.faulty || backups.length === 0;) {
       await sim.sleep(Math.random() * 1_500);
       const acknowledged = history.appends.flatMap((one) => (one.outcome === "acknowledged" ? one.text : []));
       const backup = `backup-${n}`;

@@ -49,7 +49,7 @@ export default async function run(sim: Sim): Promise<readonly Sequence[]> {
   const ledgers = new LedgerClient({ zkServers, ledgersRoot, zkTimeoutMs });
   const useLedgers = async (): Promise<Sequence[]> => {
     const all: Sequence[] = [];
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       isLast = !sim.faulty;
       all.push(await useLedger(sim, ledgers));
     }

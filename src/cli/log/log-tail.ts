@@ -63,7 +63,7 @@ async function reportOutages(client: LogClient, signal: AbortSignal): Promise<vo
 /** The index of the first of the newest `wanted` client entries, skipping internal entries. */
 async function startOfLast(client: LogClient, wanted: number, options: CallOptions): Promise<number> {
   let from = (await client.readIndex(options)) + 1;
-  for (let missing = wanted; missing > 0 && from > 0; ) {
+  for (let missing = wanted; missing > 0 && from > 0;) {
     const end = from;
     from = Math.max(0, end - missing);
     for await (const { index } of client.tail({ ...options, from, follow: false })) {

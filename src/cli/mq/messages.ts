@@ -90,7 +90,7 @@ async function* messagesOf(
   queue: Fields,
   from: string,
 ): AsyncGenerator<StoredMessage> {
-  for (let queueOffset = from; ; ) {
+  for (let queueOffset = from; ;) {
     const sysFlag = queue["subscription"] === undefined ? "0" : "4";
     const answer = await admin.client.send(address, requests.pullMessage, { ...queue, queueOffset, sysFlag });
     if (answer.code === responseCodes.pullNotFound) return;

@@ -50,7 +50,7 @@ async function shutDown(program: string): Promise<number> {
   for (const pid of pids) process.kill(pid, "SIGTERM");
   process.stdout.write(`Send shutdown request to ${program}(${pids.join(" ")}) OK\n`);
   const exitMsMax = stopMsMax + (program === "mqbroker" ? drainSecondsMax * 1_000 : 0);
-  for (const deadline = performance.now() + exitMsMax; running(program).some((pid) => pids.includes(pid)); ) {
+  for (const deadline = performance.now() + exitMsMax; running(program).some((pid) => pids.includes(pid));) {
     if (performance.now() > deadline) {
       process.stderr.write(`${program} has not exited within ${exitMsMax / 1_000} s\n`);
       return exitCodes.failed;

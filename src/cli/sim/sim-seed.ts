@@ -47,7 +47,7 @@ export async function simulateSeed(
   try {
     // Custom code may use promises, which resolve only between turns of the event loop. Yield after every
     // event, including the last.
-    for (let over = false; !over; ) {
+    for (let over = false; !over;) {
       over = run.advance(1);
       await nextTurn();
       if (options.stopped?.() === true) return undefined;

@@ -29,6 +29,6 @@ export async function runStart(name: string, request: StartRequest): Promise<num
     notifyParent({ type: "failed", message: error.message });
     return exitCodeOf(error);
   } finally {
-    if (process.connected) process.disconnect();
+    if (process.connected) process.disconnect?.();
   }
 }

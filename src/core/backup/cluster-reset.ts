@@ -90,7 +90,7 @@ function* latestRestore(metadata: Metadata, top: string): Task<bigint> {
 function* requireUnchanged(metadata: Metadata, top: string, since: bigint, except?: string): Task<void> {
   // The reads below then reflect every earlier change.
   yield* currentStat(metadata, top);
-  for (const pending = [top]; pending.length > 0; )
+  for (const pending = [top]; pending.length > 0;)
     yield* forEachInPool(pending.splice(-itemsInFlightMax), itemsInFlightMax, function* (path) {
       const stat = (yield* findZnode(metadata, path))?.stat;
       if (stat === undefined || path === except) return;

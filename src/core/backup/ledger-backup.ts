@@ -92,7 +92,7 @@ export class LedgerBackup {
     const files = yield* this.intactFiles(key);
     const next = (): number => (files.at(-1)?.lastEntryId ?? -1) + 1;
     const bound = yield* ledger.findBound(next());
-    for (let isAtEnd = false; !isAtEnd && next() < bound; ) {
+    for (let isAtEnd = false; !isAtEnd && next() < bound;) {
       const bytesMax = fileBytesTarget(files.reduce((sum, { bytes }) => sum + bytes, 0));
       const copied = yield* this.copyEntries(ledger, { from: next(), bound, bytesMax });
       if (copied.file !== undefined) {
@@ -135,7 +135,7 @@ export class LedgerBackup {
     let isAtEnd = false;
     const file = yield* this.writer.writeFile(`ledger-${ledger.id}`, function* (records) {
       try {
-        for (let next = from, bytes = 0; next < bound && bytes < pageBytes(bytesMax); ) {
+        for (let next = from, bytes = 0; next < bound && bytes < pageBytes(bytesMax);) {
           const count = Math.min(window.size, bound - next);
           const entries = yield* ledger.read(next, count);
           yield* records.append(entries);

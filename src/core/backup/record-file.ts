@@ -86,7 +86,7 @@ export function* readRecords(
     const size = yield* wait<number>((done) => file.size(done));
     if (size !== expected.bytes) throw corruptBackup(path, `has ${size} bytes instead of ${expected.bytes}`);
     let checksum = 0;
-    for (let at = 0; at < size; ) {
+    for (let at = 0; at < size;) {
       const header = yield* wait<Uint8Array>((done) => file.read(at, blockHeaderBytes, done));
       const length = Math.min(getU32(header, 0), blockBytesMax);
       const block = yield* wait<Uint8Array>((done) => file.read(at + blockHeaderBytes, length, done));
@@ -104,7 +104,7 @@ export function* readRecords(
 
 function splitBlock(block: Uint8Array): readonly Uint8Array[] {
   const records: Uint8Array[] = [];
-  for (let at = 0; at < block.length; ) {
+  for (let at = 0; at < block.length;) {
     const end = at + 4 + getU32(block, at);
     records.push(block.subarray(at + 4, end));
     at = end;

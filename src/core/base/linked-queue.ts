@@ -59,7 +59,7 @@ export class LinkedQueue<Item> {
   /** Removes the items that match. @returns them in order. */
   take(matches: (item: Item) => boolean): Item[] {
     const taken: Item[] = [];
-    for (let node = this.head; node !== undefined; ) {
+    for (let node = this.head; node !== undefined;) {
       const { item, next } = node;
       if (matches(item) && this.remove(node)) taken.push(item);
       node = next;

@@ -163,7 +163,7 @@ export class BrokerLog {
       if (failure === undefined) return done(undefined, applied);
       done(mayBeStored ? outcomeUnknown(failure.message) : refusalOf(failure, origin), applied);
     };
-    for (let next = 0; next < bodies.length && failure === undefined; ) {
+    for (let next = 0; next < bodies.length && failure === undefined;) {
       const from = next;
       next = appendEnd(bodies, from);
       left += 1;

@@ -59,7 +59,7 @@ export function* writeSnapshot(
   if (state.members !== undefined) writeMembers(head.index(state.members.index), state.members.members);
   yield chunks.end();
   let count = 0;
-  for (let next = sessions.next(); next.done !== true; ) {
+  for (let next = sessions.next(); next.done !== true;) {
     const w = chunks.begin(chunkKinds.sessions);
     while (next.done !== true && w.position < chunkBytes) {
       const { id, lastSequence, lastIndex, indexes } = next.value;

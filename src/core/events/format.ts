@@ -42,8 +42,7 @@ export type AppendOutcome =
 
 /** Lists the commits of one stream, or of all. */
 export type EventQuery =
-  | { readonly stream: string; readonly afterVersion: number }
-  | { readonly afterIndex: number };
+  { readonly stream: string; readonly afterVersion: number } | { readonly afterIndex: number };
 
 export interface CommitPage {
   /** Ascending. */

@@ -9,13 +9,7 @@ import { buffer, long, ustring } from "./jute.ts";
  * state.
  */
 export type MetadataEntry =
-  | ConnectEntry
-  | RequestEntry
-  | SyncEntry
-  | AliveEntry
-  | ExpireEntry
-  | SweepEntry
-  | RestoreEntry;
+  ConnectEntry | RequestEntry | SyncEntry | AliveEntry | ExpireEntry | SweepEntry | RestoreEntry;
 
 /** Identifies a proposal: the random id of the proposing process, and its sequence number there. */
 export interface Tag {

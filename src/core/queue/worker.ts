@@ -22,8 +22,7 @@ export interface WorkerSettings {
 
 /** How a handler has ended. A job that was `refused` becomes a dead letter at once. */
 export type JobResult =
-  | { readonly kind: "completed" }
-  | { readonly kind: "failed" | "refused"; readonly backoffMs: number };
+  { readonly kind: "completed" } | { readonly kind: "failed" | "refused"; readonly backoffMs: number };
 
 export interface WorkerEvents {
   /** Starts the handler. @param done must be called once, in a later turn. */

@@ -230,7 +230,7 @@ export function loaded(s: RaftState, p: Progress, before: LogEnd, entries: reado
 function sendLoaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly Entry[]): void {
   const { messageBytesMax, messageEntriesMax } = s.config;
   let end = before;
-  for (let from = 0; from < entries.length; ) {
+  for (let from = 0; from < entries.length;) {
     let to = from;
     let bytes = 0;
     for (; to < entries.length && to - from < messageEntriesMax; to++) {

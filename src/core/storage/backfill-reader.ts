@@ -63,7 +63,7 @@ export function* readBackfillRuns(source: BackfillSource, path: string, range: E
   };
   const file = yield* wait<DiskFile>((done) => source.disk.open(path, "existing", done));
   try {
-    for (let filled = 0; filled < block.length; ) {
+    for (let filled = 0; filled < block.length;) {
       const length = Math.min(source.readBytesMax, block.length - filled);
       const bytes = yield* wait<Uint8Array>((done) => file.read(backfillHeaderBytes + filled, length, done));
       block.set(bytes, filled);

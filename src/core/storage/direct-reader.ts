@@ -152,7 +152,7 @@ export class DirectReader {
       const { filePosition } = this.writer;
       return segment === filePosition.segment ? filePosition.offset : files.get(segment).size;
     };
-    for (let records: RecordLocation[] = []; ; ) {
+    for (let records: RecordLocation[] = []; ;) {
       if (records.length === 0) records = yield* this.locate(tables, selection);
       if (records.length === 0) return;
       const chunks = this.cache.fetch(records, syncedTo);

@@ -210,7 +210,7 @@ export class LogFiles {
         }),
       );
     const chunksMax = Math.min(overdueChunksMax, Math.ceil(overdueBytesMax / aheadBytes));
-    for (let at = 0; at < size; ) {
+    for (let at = 0; at < size;) {
       const allowed = Math.min(yield* pace(at), size - 1);
       const count = Math.min(chunksMax, 1 + Math.floor((allowed - at) / aheadBytes));
       if (count === 1) yield* this.zeroSynced(file, at, chunkEnd(at));

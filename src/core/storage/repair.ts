@@ -125,7 +125,7 @@ export function* repairRange(
   entries: readonly Entry[],
 ): Task<RepairProgress | undefined> {
   let progress = begin;
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     const extent = progress.range.extents[0];
     if (extent === undefined) return undefined;
     const count = countFitting(progress, extent, entries, next);

@@ -23,7 +23,7 @@ export function* createNextLedger(
   counters: StreamCounters,
 ): Task<{ readonly ledger: LedgerWriter; readonly segments: SegmentCounter }> {
   const customMetadata = new Map([[ownerKey, new TextEncoder().encode(ports.store.pathOf(stream))]]);
-  for (let { segments } = counters; ; ) {
+  for (let { segments } = counters; ;) {
     const ledgerId = yield* wait<bigint>((done) => ports.ledgers.newId(done));
     segments = yield* ports.store.reserve(stream, ledgerId, { ...counters, segments });
     ports.events?.emit({ action: "reserves", about: aboutLedger(stream, ledgerId), isHandOver: true });

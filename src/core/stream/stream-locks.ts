@@ -212,7 +212,7 @@ export class StreamLocks {
       : yield* wait<ZnodeStat>((done) => metadata.set(path, data, stat.version, done));
     // The owner needs a notification, a read and a write.
     const deadline = clock.monotonic() + challengeTimeout + 3 * (clock.monotonic() - startedAt);
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const next = Math.min(deadline, clock.monotonic() + challengeTimeout / 3);
       isLast = next === deadline;
       yield* wait<void>((done) => void clock.at(next, () => done(undefined, undefined)));

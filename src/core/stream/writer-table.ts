@@ -39,7 +39,7 @@ export class WriterTable {
 
   find(writer: string, sequence: number): Dlsn | undefined {
     const runs = this.writers.get(writer)?.runs ?? [];
-    for (let low = 0, high = runs.length; low < high; ) {
+    for (let low = 0, high = runs.length; low < high;) {
       const middle = (low + high) >>> 1;
       const run = runs[middle] as Run;
       const offset = sequence - run.sequence;

@@ -21,7 +21,7 @@ export interface Sentence extends Moment {
  */
 export function sentencesOf(moments: readonly Moment[], several: boolean): Sentence[] {
   const sentences: Sentence[] = [];
-  for (let i = 0; i < moments.length; ) {
+  for (let i = 0; i < moments.length;) {
     const { at } = moments[i] as Moment;
     const events: TraceEvent[] = [];
     for (; moments[i]?.at === at; i++) events.push((moments[i] as Moment).event);

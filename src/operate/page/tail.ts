@@ -78,7 +78,7 @@ export function tailView({ head, link }: NonNullable<Page["tail"]>, left: AbortS
 
 async function* eventsOf({ body }: Response): AsyncGenerator<TailEvent> {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = ""; reader !== undefined; ) {
+  for (let rest = ""; reader !== undefined;) {
     const { done, value } = await reader.read();
     if (done) return;
     const lines = (rest + value).split("\n");

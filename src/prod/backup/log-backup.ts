@@ -116,7 +116,7 @@ function* copy(
   if (onlyCopy !== undefined) entries.unshift(...filesBefore(log, entries[0], onlyCopy));
   const { start } = onlyCopy ?? log.recovered;
   yield* writer.kept.discard(({ file }) => isLogFile(file) && !entries.includes(file));
-  for (let copied = entries.at(-1)?.end ?? start; copied.index < end.index; ) {
+  for (let copied = entries.at(-1)?.end ?? start; copied.index < end.index;) {
     const file = yield* copyFile(log, copied, writer);
     entries.push(file);
     yield* writer.kept.add({ key: "log", file });

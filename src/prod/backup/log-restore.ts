@@ -93,7 +93,7 @@ function* readBatches(
     yield* backup.read(file, function* (parts) {
       const entries: Entry[] = [];
       for (const part of parts)
-        for (let at = 0; at < part.length; ) {
+        for (let at = 0; at < part.length;) {
           const entry = decodeEntry(part, at, part.length, end);
           if (typeof entry === "string")
             throw corruptBackup(file.name, `lacks a valid entry ${end.index + 1}`);

@@ -22,7 +22,7 @@ export class PacedPieces<Body extends Sized, Position> {
   }
 
   async *append(batch: readonly Body[]): AsyncGenerator<readonly Position[]> {
-    for (let at = 0; at < batch.length; ) {
+    for (let at = 0; at < batch.length;) {
       const { piece, bytes } = this.pieceAt(batch, at);
       const startedAt = performance.now();
       let positions: readonly Position[];

@@ -16,7 +16,7 @@ export function decodeFileText(bytes: Uint8Array): string {
   if (bytes.includes(0)) throw new Error("it contains zero bytes, so it is not a text file");
   const utf8 = new TextDecoder("utf-8", { fatal: true });
   const lines: string[] = [];
-  for (let start = 0; start <= bytes.length; ) {
+  for (let start = 0; start <= bytes.length;) {
     const found = bytes.indexOf(newline, start);
     const end = found < 0 ? bytes.length : found;
     lines.push(lineOf(utf8, bytes.subarray(start, end)));

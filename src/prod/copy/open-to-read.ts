@@ -158,7 +158,7 @@ export async function* readEntries(
   from: number,
   last: number,
 ): AsyncGenerator<readonly Entry[], void, undefined> {
-  for (let next = from; next <= last; ) {
+  for (let next = from; next <= last;) {
     const entries = await promisedTask(readBatch(log, next, last));
     yield entries;
     next += entries.length;

@@ -34,7 +34,7 @@ export interface GrpcAcceptorOptions {
 
 type Stream = http2.ServerHttp2Stream;
 type Headers = http2.IncomingHttpHeaders;
-type StreamListener = (stream: Stream, headers: Headers, flags: number) => void;
+type StreamListener = (stream: Stream, headers: Headers, flags: number, rawHeaders: string[]) => void;
 
 /** A connection and its open calls. */
 class GrpcClientConnection {
@@ -280,9 +280,9 @@ type Host = HostEvents & Pick<http2.Http2Server, "listeners" | "removeAllListene
 function intercept(host: Host, onStream: (stream: Stream, headers: Headers, pass: () => void) => void): void {
   const downstream = host.listeners("stream") as StreamListener[];
   host.removeAllListeners("stream");
-  host.on("stream", (stream: Stream, headers: Headers, flags: number) =>
+  host.on("stream", (stream, headers, flags, rawHeaders) =>
     onStream(stream, headers, () => {
-      for (const listener of downstream) listener.call(host, stream, headers, flags);
+      for (const listener of downstream) listener.call(host, stream, headers, flags, rawHeaders);
     }),
   );
 }

@@ -1,10 +1,10 @@
-import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
+import { type ELDHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 
 /** The sampling interval. Node.js measures the time between two samples, so this much of it is not delay. */
 const resolutionMs = 20;
 const windowMs = 60_000;
 
-type Measured = Pick<IntervalHistogram, "enable" | "disable" | "reset" | "percentile" | "max">;
+type Measured = Pick<ELDHistogram, "enable" | "disable" | "reset" | "percentile" | "max">;
 
 /**
  * Event loop delay over the last one to two minutes. Reading does not reset it, so every scraper that polls

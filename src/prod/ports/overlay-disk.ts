@@ -93,7 +93,7 @@ class OverlayFile {
   private readBase(into: Uint8Array, position: number): void {
     const { fd, baseBytes } = this;
     const end = Math.min(into.length, baseBytes - position);
-    for (let at = 0; at < end && fd !== undefined; ) {
+    for (let at = 0; at < end && fd !== undefined;) {
       const read = fs.readSync(fd, into, at, end - at, position + at);
       if (read === 0) return;
       at += read;
@@ -108,7 +108,7 @@ function* pieces(
   offset: number,
   length: number,
 ): Generator<{ chunk: number; from: number; to: number; at: number }> {
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const chunk = Math.floor((offset + at) / chunkBytes);
     const from = offset + at - chunk * chunkBytes;
     const to = Math.min(chunkBytes, from + length - at);

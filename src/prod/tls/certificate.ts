@@ -139,7 +139,7 @@ interface Contents {
 
 /** The values inside a DER value, each with the offset of its tag. */
 function* partsOf(der: Buffer, whole: Contents): Generator<Contents & { readonly at: number }> {
-  for (let at = whole.start; at < whole.end; ) {
+  for (let at = whole.start; at < whole.end;) {
     const part = { at, ...contentsAt(der, at) };
     yield part;
     at = part.end;

@@ -32,7 +32,7 @@ interface Element {
 /** Splits DER that OpenSSL has already validated. */
 function elementsOf(der: Buffer): Element[] {
   const elements: Element[] = [];
-  for (let at = 0; at < der.length; ) {
+  for (let at = 0; at < der.length;) {
     const first = der.readUInt8(at + 1);
     const lengthBytes = first < 0x80 ? 0 : first - 0x80;
     const start = at + 2 + lengthBytes;

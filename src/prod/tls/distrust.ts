@@ -48,7 +48,7 @@ const verdicts = new WeakMap<TlsMaterial, Map<string, boolean>>();
 function isTrusted(peer: PeerChain, material: TlsMaterial): boolean {
   const chain: Buffer[] = [];
   let key = "";
-  for (let at = peer; at?.raw !== undefined && chain.length < chainMax; ) {
+  for (let at = peer; at?.raw !== undefined && chain.length < chainMax;) {
     chain.push(at.raw);
     key += at.fingerprint256;
     at = at.issuerCertificate === at ? null : (at.issuerCertificate ?? null);

@@ -32,7 +32,7 @@ function tokensOf(file: string, text: string): Token[] {
   const pattern =
     /\s+|(?:\/\/|#)[^\r\n]*|\/\*[\s\S]*?\*\/|([{};=])|(["'])((?:(?!\2)[^\\\r\n]|\\.)*)\2|([\p{L}\p{N}_$.*@-]+)/uy;
   const tokens: Token[] = [];
-  for (let line = 1; pattern.lastIndex < text.length; ) {
+  for (let line = 1; pattern.lastIndex < text.length;) {
     const [all, mark, , inQuotes, word] = pattern.exec(text) ?? [];
     if (all === undefined)
       throw invalid(file, `line ${line} has an unclosed quote or comment, or a value that needs quotes`);

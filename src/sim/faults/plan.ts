@@ -33,12 +33,7 @@ export type Pace = Every | Sometimes;
  * - `transfer`: a leadership transfer is in progress.
  */
 export type CrashPoint =
-  | "campaign"
-  | "first-append"
-  | "acknowledged"
-  | "committed"
-  | "truncation"
-  | "transfer";
+  "campaign" | "first-append" | "acknowledged" | "committed" | "truncation" | "transfer";
 
 /** Options of a fault besides its schedule. An omitted option varies as widely as possible. */
 interface Details {

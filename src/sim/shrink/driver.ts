@@ -26,7 +26,7 @@ export async function driveShrink(
     smallest = candidate;
   };
   const search = shrink(found, failedAt, { ...options, progress });
-  for (let failure: Failure | undefined; !isStopped(); ) {
+  for (let failure: Failure | undefined; !isStopped();) {
     const step = search.next(failure);
     if (step.done === true) return step.value;
     failure = await run(step.value, smallest);

@@ -111,7 +111,7 @@ export class Chunks {
         : chunk.view(from - start, to - start);
     }
     const out = new Uint8Array(to - from);
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const index = Math.floor(at / chunkBytes);
       const end = Math.min(to, (index + 1) * chunkBytes);
       this.chunks[index]?.copyTo(out, at - from, at % chunkBytes, end - at);

@@ -126,8 +126,7 @@ export interface Query {
 }
 
 export type QueryResult =
-  | { readonly value: unknown }
-  | { readonly error: { readonly message: string; readonly code?: string } };
+  { readonly value: unknown } | { readonly error: { readonly message: string; readonly code?: string } };
 
 /** The child sends one message after its self-test, and one for each request. */
 export type ChildMessage =

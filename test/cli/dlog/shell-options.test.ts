@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readDashOptions } from "#cli/command/options";
 import { ledgerIdOf, ledgerIdText } from "#cli/dlog/bk-command";
 import { parseDlsn } from "#cli/dlog/tool-command";
@@ -8,10 +8,10 @@ import { dlsnText } from "#core/stream/dlsn";
 const formats = ["long", "hex", "uuid"] as const;
 
 describe("options of the shells", () => {
-  it("a ledger id round-trips through each of BookKeeper's formats", () => {
+  it("a ledger id round-trips through each of BookKeeper's formats", async () => {
     expect(ledgerIdText(123456789012n, "hex")).to.equal("1cbe991a14");
     expect(ledgerIdText(123456789012n, "uuid")).to.equal("00000000-0000-0000-0000-001cbe991a14");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt(0n, 2n ** 63n - 1n), fc.constantFrom(...formats), (id, format) => {
         expect(ledgerIdOf(ledgerIdText(id, format), format)).to.equal(id);
       }),

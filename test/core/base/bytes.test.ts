@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter, getU64, putU64 } from "#core/base/bytes";
 import { LogError } from "#core/base/errors";
 
@@ -39,8 +39,8 @@ function take(reader: ByteReader, { type }: Field): unknown {
 }
 
 describe("bytes", () => {
-  it("are read as they were written", () => {
-    fc.assert(
+  it("are read as they were written", async () => {
+    await fc.assert(
       fc.property(fc.array(field), (fields) => {
         const writer = new ByteWriter(4);
         for (const one of fields) put(writer, one);
@@ -52,8 +52,8 @@ describe("bytes", () => {
     );
   });
 
-  it("are a malformed frame if truncated anywhere or followed by extra bytes", () => {
-    fc.assert(
+  it("are a malformed frame if truncated anywhere or followed by extra bytes", async () => {
+    await fc.assert(
       fc.property(fc.array(field, { minLength: 1, maxLength: 6 }), fc.nat(), (fields, cut) => {
         const writer = new ByteWriter();
         for (const one of fields) put(writer, one);

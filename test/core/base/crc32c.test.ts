@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c, crcOf, crcStart, crcUpdate, crcUpdateU32 } from "#core/base/crc32c";
 
 /** One bit at a time, as RFC 3720 defines it. */
@@ -25,8 +25,8 @@ describe("crc32c", () => {
     expect(crc32c(new Uint8Array(0))).to.equal(0);
   });
 
-  it("equals the bitwise definition for any bytes and any range of them", () => {
-    fc.assert(
+  it("equals the bitwise definition for any bytes and any range of them", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(200), fc.nat(200), (bytes, a, b) => {
         const start = Math.min(a, b, bytes.length);
         const end = Math.min(Math.max(a, b), bytes.length);
@@ -45,8 +45,8 @@ describe("crc32c", () => {
     }
   });
 
-  it("continues from the checksum of the preceding bytes", () => {
-    fc.assert(
+  it("continues from the checksum of the preceding bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(80), (bytes, at) => {
         const middle = Math.min(at, bytes.length);
         expect(crc32c(bytes, middle, bytes.length, crc32c(bytes, 0, middle))).to.equal(crc32c(bytes));
@@ -54,8 +54,8 @@ describe("crc32c", () => {
     );
   });
 
-  it("treats a number as its four big-endian bytes", () => {
-    fc.assert(
+  it("treats a number as its four big-endian bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.nat(0xffff_ffff), (bytes, value) => {
         const four = Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
         const before = crcUpdate(crcStart, bytes, 0, bytes.length);
@@ -64,8 +64,8 @@ describe("crc32c", () => {
     );
   });
 
-  it("changes with every flipped bit", () => {
-    fc.assert(
+  it("changes with every flipped bit", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 64 }), fc.nat(), fc.nat(7), (bytes, at, bit) => {
         const flipped = bytes.slice();
         const place = at % bytes.length;

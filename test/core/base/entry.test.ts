@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { crc32c } from "#core/base/crc32c";
 import {
@@ -30,7 +30,7 @@ const content: fc.Arbitrary<EntryContent> = fc
 function decodeAll(block: Uint8Array, start: LogEnd): Entry[] {
   const entries: Entry[] = [];
   let end = start;
-  for (let at = 0; at < block.length; ) {
+  for (let at = 0; at < block.length;) {
     const entry = decodeEntry(block, at, block.length, end);
     if (typeof entry === "string") throw new Error(entry);
     entries.push(entry);
@@ -86,8 +86,8 @@ describe("entry record", () => {
     expect(entries[4]?.chainCrc).to.equal(0x9be4f253);
   });
 
-  it("is decoded to what was encoded", () => {
-    fc.assert(
+  it("is decoded to what was encoded", async () => {
+    await fc.assert(
       fc.property(fc.array(content, { minLength: 1, maxLength: 8 }), fc.nat(), (contents, term) => {
         const encoded = encodeEntries(emptyLogEnd, term, contents);
         const decoded = decodeAll(encoded[0]?.block as Uint8Array, emptyLogEnd);
@@ -140,8 +140,8 @@ describe("entry record", () => {
     expect(() => encodeEntries(emptyLogEnd, 1, [larger])).to.throw(AssertionError, "within its limit");
   });
 
-  it("makes the chainCrc of two logs differ as soon as any record differs", () => {
-    fc.assert(
+  it("makes the chainCrc of two logs differ as soon as any record differs", async () => {
+    await fc.assert(
       fc.property(fc.array(content, { minLength: 2, maxLength: 6 }), fc.nat(5), (contents, which) => {
         const at = which % contents.length;
         const other = contents.map((made, n) =>

@@ -1,15 +1,15 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FairQueue } from "#core/base/fair-queue";
 
 describe("a fair queue", () => {
-  it("returns every item once, in the order of its source", () => {
+  it("returns every item once, in the order of its source", async () => {
     const step = fc.record({
       kind: fc.constantFrom("push", "push", "push", "shift", "shift", "remove"),
       source: fc.nat(3),
       bytes: fc.oneof(fc.integer({ min: 1, max: 500 }), fc.integer({ min: 1, max: 50_000 })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200, size: "max" }), (steps) => {
         const queue = new FairQueue();
         const expected = [[], [], [], []];

@@ -1,13 +1,13 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LinkedQueue } from "#core/base/linked-queue";
 
 describe("a linked queue", () => {
-  it("behaves as an array does, and removes an item only once", () => {
+  it("behaves as an array does, and removes an item only once", async () => {
     const steps = fc.array(
       fc.tuple(fc.constantFrom("push", "unshift", "shift", "remove", "take"), fc.nat(9)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const queue = new LinkedQueue();
         const positions = [];

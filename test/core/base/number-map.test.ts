@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NumberMap } from "#core/base/number-map";
 
 type Step = { readonly key: number; readonly what: "set" | "delete" };
@@ -26,14 +26,14 @@ function expectAlike(all: readonly Step[]): void {
 }
 
 describe("a map of numbers", () => {
-  it("behaves like a Map for dense, sparse and consecutive keys", () => {
+  it("behaves like a Map for dense, sparse and consecutive keys", async () => {
     for (const keys of [
       fc.nat(40),
       fc.nat(60).map((n) => n * 16),
       fc.maxSafeNat(),
       fc.nat(9).map((n) => 2 ** 32 - 5 + n),
     ])
-      fc.assert(fc.property(steps(keys), expectAlike), { numRuns: 300 });
+      await fc.assert(fc.property(steps(keys), expectAlike), { numRuns: 300 });
   });
 
   it("does not grow while the range of keys advances", () => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { failuresTolerated, majority, quorumValue } from "#core/base/quorum";
 
@@ -28,8 +28,8 @@ describe("quorum arithmetic", () => {
     }
   });
 
-  it("finds the highest value that a majority reached", () => {
-    fc.assert(
+  it("finds the highest value that a majority reached", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (reached) => {
         const least = (value: number): number => reached.filter((one) => one >= value).length;
         const value = quorumValue(reached.slice());

@@ -1,12 +1,12 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SortedList } from "#core/base/sorted-list";
 import "../../support/seeds.ts";
 
 describe("a sorted list", () => {
-  it("holds, finds and counts what a sorted array does", () => {
+  it("holds, finds and counts what a sorted array does", async () => {
     const step = fc.record({ item: fc.nat(40), probe: fc.nat(41), isBulk: fc.nat(20).map((n) => n === 0) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 200, size: "max" }),
         fc.uniqueArray(fc.nat(40)),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
@@ -14,9 +14,9 @@ describe("retention", () => {
   });
   const fill = (bytes = 10_000) => broker.send("bulk", "x".repeat(bytes));
 
-  it("leaves the order and the number of releases as they are, whenever it runs", () => {
+  it("leaves the order and the number of releases as they are, whenever it runs", async () => {
     const step = fc.oneof(fc.integer({ min: 1, max: 6 }), fc.constantFrom("expire", "restart"));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 4, maxLength: 12 }), (steps) => {
         broker = new InProcessBroker();
         const start = Math.floor(broker.clock.wall() / 1_000) + 60_000;

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Deliveries } from "#core/broker/state/deliveries";
 import type { Delivery } from "#core/broker/state/open-deliveries";
 import { skipped, windowOf } from "#core/broker/state/takes";
@@ -11,13 +11,13 @@ const windowFor = (runs: number[], queue = 0, offset = 0) =>
 const nameOf = ({ queue, offset }: Delivery): string => `${queue}:${offset}`;
 
 describe("deliveries of messages", () => {
-  it("deliver each message to one consumer at a time, again after its timeout, and never after its acknowledgement", () => {
+  it("deliver each message to one consumer at a time, again after its timeout, and never after its acknowledgement", async () => {
     const step = fc.record({
       what: fc.constantFrom("take", "acknowledge", "extend", "restart"),
       pass: fc.nat({ max: 120 }),
       which: fc.nat(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60 }),
         fc.array(fc.nat({ max: 6 }), { maxLength: 3 }),

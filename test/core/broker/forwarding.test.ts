@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "#core/base/bytes";
 import { mebibyte, millisecond, second } from "#core/base/units";
 import { Forwarder } from "#core/broker/forward/forwarder";
@@ -82,12 +82,12 @@ class Group {
 }
 
 describe("forwarding to the leader", () => {
-  it("executes requests in order and at most once, and fails only those on a broken connection", () => {
+  it("executes requests in order and at most once, and fails only those on a broken connection", async () => {
     const steps = fc.array(
       fc.constantFrom(..."send send send wait wait wait n0 n1 n2 learn toggle break".split(" ")),
       { minLength: 30, maxLength: 80 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.boolean(), (sequence, mayBreak) => {
         const group = new Group();
         for (const step of sequence) {

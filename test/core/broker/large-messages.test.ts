@@ -33,7 +33,7 @@ function stored(body: Uint8Array, properties: Record<string, string>, note: Mess
 function javaTexts(answer: Uint8Array): string[] {
   const bytes = Buffer.from(answer);
   const texts: string[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const bodyEnd = at + 88 + bytes.readInt32BE(at + 84);
     texts.push(bytes.toString("utf8", at + 88, bodyEnd));
     const topicEnd = bodyEnd + 1 + bytes.readInt8(bodyEnd);

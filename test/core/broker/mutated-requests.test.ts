@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter } from "#core/base/bytes";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
@@ -215,14 +215,14 @@ describe("a broker that gets mutated requests", () => {
     for (const sample of brokerSamples) survives(singleChanges(sample));
   });
 
-  it("answers random sequences with several changes, and works afterwards", () => {
-    fc.assert(
+  it("answers random sequences with several changes, and works afterwards", async () => {
+    await fc.assert(
       fc.property(mutatedSequences(brokerSamples), (samples) => survives(samples)),
       { numRuns: 100 },
     );
   });
 
-  it("answers batches that are truncated or have any byte changed", () => {
+  it("answers batches that are truncated or have any byte changed", async () => {
     const changed = fc
       .tuple(fc.nat(batch.length - 1), fc.nat(255), fc.nat(batch.length))
       .map(([at, byte, cut]): Sample => {
@@ -230,7 +230,7 @@ describe("a broker that gets mutated requests", () => {
         body[at] = byte;
         return [requests.sendBatch, { fields: send, body: cut % 2 === 0 ? body : body.subarray(0, cut) }];
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(changed, { minLength: 20 }), (samples) => survives(samples)),
       { numRuns: 10 },
     );
@@ -321,7 +321,7 @@ describe("a name server that gets mutated requests", () => {
     expect([route("valid"), route("odd")]).to.deep.equal([0, 17]);
   });
 
-  it("answers random sequences with several changes, and works afterwards", () => {
-    fc.assert(fc.property(mutatedSequences(nameSamples), survives), { numRuns: 100 });
+  it("answers random sequences with several changes, and works afterwards", async () => {
+    await fc.assert(fc.property(mutatedSequences(nameSamples), survives), { numRuns: 100 });
   });
 });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import { parseConfig } from "#core/broker/admin/config-requests";
@@ -31,9 +31,9 @@ function brokerWith(operation: object): InProcessBroker {
 }
 
 describe("a broker's statistics", () => {
-  it("count exactly the traffic since the start of a window", () => {
+  it("count exactly the traffic since the start of a window", async () => {
     const steps = fc.array(fc.tuple(fc.oneof(fc.nat(30), fc.nat(20_000)), fc.nat(5)), { maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (traffic) => {
         const [meter, seen] = [new Meter(), [] as { at: number; count: number }[]];
         let now = 0;

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { requests } from "#core/broker/protocol/codes";
 import { propertiesOf } from "#core/broker/protocol/message";
 import { decodeCommand, encodeCommand, noBody } from "#core/broker/protocol/remoting";
@@ -26,10 +26,10 @@ describe("RocketMQ's remoting protocol", () => {
         .with.property("code", "malformed-frame");
   });
 
-  it("writes a header exactly as JSON.stringify does", () => {
+  it("writes a header exactly as JSON.stringify does", async () => {
     const text = fc.string({ unit: fc.constantFrom("a", '"', "\\", "\u0001", "€", "\ud800") });
     const parts = { code: fc.integer(), opaque: fc.integer(), fields: fc.dictionary(text, text) };
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.record(parts),
         fc.option(text, { nil: undefined }),
@@ -52,9 +52,9 @@ describe("RocketMQ's remoting protocol", () => {
     );
   });
 
-  it("splits each property at its first separator, and skips parts without one", () => {
+  it("splits each property at its first separator, and skips parts without one", async () => {
     const texts = fc.string({ unit: fc.constantFrom("a", "b", "\u0001", "\u0002"), maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (properties) => {
         const parts = properties.split("\u0002").map((part) => part.split("\u0001"));
         const pairs = parts

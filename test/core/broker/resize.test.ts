@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
@@ -220,7 +220,7 @@ describe("a change of a topic's queues", () => {
     expect(resize(16).code).to.equal(0);
   });
 
-  it("delivers every message, and each message group in order, whichever changes are accepted", () => {
+  it("delivers every message, and each message group in order, whichever changes are accepted", async () => {
     const count = fc.integer({ min: 1, max: 5 });
     const step = fc.oneof(fc.constantFrom("a", "b", "c", "", "pop", "pop"), fc.tuple(count, count));
     const run = (steps: (string | [number, number])[]): void => {
@@ -245,6 +245,6 @@ describe("a change of a topic's queues", () => {
           sent.filter(([first]) => first === key),
         );
     };
-    fc.assert(fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), run), { numRuns: 25 });
+    await fc.assert(fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), run), { numRuns: 25 });
   });
 });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { joinPieces, sameBytes } from "#core/base/bytes";
 import { executeAsClient } from "#core/broker/forward/host";
 import { propertiesBytesMax } from "#core/broker/limits";
@@ -29,7 +29,7 @@ describe("the body of a pull's response", () => {
   const properties = new BrokerProperties({ cluster: "c", region: "r", isTraceOn: true });
   const added = { MSG_REGION: "r", TRACE_ON: "true", CLUSTER: "c" };
 
-  it("has each message with its offsets, its redeliveries and the broker's properties", () => {
+  it("has each message with its offsets, its redeliveries and the broker's properties", async () => {
     const message = fc.record({
       own: fc.constantFrom("", "a\u0001b", "a\u0001b\u0002"),
       body: fc.uint8Array({ maxLength: 50 }),
@@ -37,7 +37,7 @@ describe("the body of a pull's response", () => {
       commitLogOffset: fc.maxSafeNat(),
       reconsumed: fc.option(fc.nat(20), { nil: undefined }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(message), (cases) => {
         const messages = cases.map(({ own, body }) => stored(own, body));
         const joined = joinMessages(

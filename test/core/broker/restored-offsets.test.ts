@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterRestore } from "#core/base/skipped-positions";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { looseJson } from "#core/broker/protocol/loose-json";
@@ -119,8 +119,8 @@ describe("the gaps in a queue's offsets", () => {
       });
     });
 
-  it("lead from any offset to the first message that is not before it", () => {
-    fc.assert(
+  it("lead from any offset to the first message that is not before it", async () => {
+    await fc.assert(
       fc.property(gapsOf, fc.nat(120), (gaps, position) => {
         const offsets = Array.from({ length: 130 }, (_, offset) => toClientOffset(gaps, offset));
         const at = offsets.findIndex((offset) => offset >= position);
@@ -131,8 +131,8 @@ describe("the gaps in a queue's offsets", () => {
     );
   });
 
-  it("grow with every restore whatever the clock shows, and fit in a receipt", () => {
-    fc.assert(
+  it("grow with every restore whatever the clock shows, and fit in a receipt", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.maxSafeNat(), { maxLength: 50 }), (times) => {
         let shift = 0;
         for (const atMs of times) {

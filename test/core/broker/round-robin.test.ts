@@ -1,12 +1,12 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RoundRobin } from "#core/broker/produce/round-robin";
 import { requests } from "#core/broker/protocol/codes";
 import { InProcessBroker } from "./support/own-broker.ts";
 
 describe("the round robin of topics", () => {
-  it("spreads each topic evenly, in whatever sequence the topics are used", () => {
-    fc.assert(
+  it("spreads each topic evenly, in whatever sequence the topics are used", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(3), { maxLength: 200 }),
         fc.integer({ min: 1, max: 8 }),

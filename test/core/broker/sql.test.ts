@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseSql } from "#core/broker/consume/sql/parser";
 import { InvalidExpression } from "#core/broker/consume/sql/tokens";
 
@@ -49,11 +49,11 @@ describe("an SQL92 filter", () => {
       expect(() => parseSql(source)).to.throw(InvalidExpression, error);
   });
 
-  it("either refuses or evaluates any sequence of tokens", () => {
+  it("either refuses or evaluates any sequence of tokens", async () => {
     const tokens = "n s gone 5 1e9 'a' ( ) , = <> < - NOT AND OR IS NULL IN BETWEEN TRUE CONTAINS ' /*".split(
       " ",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...tokens), { maxLength: 7 }), (some) => {
         try {
           expect(parseSql(some.join(" ")).matches(properties)).to.be.a("boolean");

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { requests } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
 import { messageEntry } from "#core/broker/state/entries";
@@ -20,8 +20,8 @@ const message = {
 };
 
 describe("a wrong store time", () => {
-  it("does not change where a reset or a search by time finds the other messages", () => {
-    fc.assert(
+  it("does not change where a reset or a search by time finds the other messages", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(0, 0, 0, dayMs, -dayMs), { minLength: 5, maxLength: 20 }),
         (errors) => {

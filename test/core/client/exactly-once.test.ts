@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nodeId } from "#core/base/brand";
 import type { LogError } from "#core/base/errors";
 import { millisecond, second } from "#core/base/units";
@@ -162,8 +162,8 @@ function indexesByText(run: Run): Map<string, number[]> {
 const history = fc.array(step, { minLength: 20, maxLength: 90 });
 
 describe("client appends over any history of leaders, connections and sessions", () => {
-  it("completes each call once, and reports the only index of each acknowledged entry", () => {
-    fc.assert(
+  it("completes each call once, and reports the only index of each acknowledged entry", async () => {
+    await fc.assert(
       fc.property(history, fc.boolean(), fc.nat(1_000), (steps, sessions, seed) => {
         const run = play(steps, sessions, seed);
         const places = indexesByText(run);
@@ -182,8 +182,8 @@ describe("client appends over any history of leaders, connections and sessions",
     );
   });
 
-  it("stores no entry twice, and none that it reported as not stored", () => {
-    fc.assert(
+  it("stores no entry twice, and none that it reported as not stored", async () => {
+    await fc.assert(
       fc.property(history, fc.boolean(), fc.nat(1_000), (steps, sessions, seed) => {
         const run = play(steps, sessions, seed);
         const places = indexesByText(run);
@@ -197,8 +197,8 @@ describe("client appends over any history of leaders, connections and sessions",
     );
   });
 
-  it("preserves the order of each client's calls when sessions are used", () => {
-    fc.assert(
+  it("preserves the order of each client's calls when sessions are used", async () => {
+    await fc.assert(
       fc.property(history, fc.nat(1_000), (steps, seed) => {
         const run = play(steps, true, seed);
         for (const client of [0, 1]) {

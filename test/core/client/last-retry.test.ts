@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { millisecond, second } from "#core/base/units";
 import { codeOf, Harness } from "./harness.ts";
 import { fault, type Script, soleLeader } from "./scripted-node.ts";
@@ -19,7 +19,7 @@ function refusingLeader({ code, until = Number.POSITIVE_INFINITY, sessions = tru
 }
 
 describe("the last retry of a refused append", () => {
-  it("leaves time for its response, so the append fails as not stored, at its deadline", () => {
+  it("leaves time for its response, so the append fails as not stored, at its deadline", async () => {
     const cases = fc.record({
       code: fc.constantFrom("not-leader", "read-only", "disk-full"),
       sessions: fc.boolean(),
@@ -27,7 +27,7 @@ describe("the last retry of a refused append", () => {
       delay: fc.integer({ min: 100, max: 100 * millisecond }),
       appends: fc.integer({ min: 1, max: 3 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ delay, appends, ...setup }) => {
         const harness = refusingLeader(setup);
         harness.network.delay = delay;

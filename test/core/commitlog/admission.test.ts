@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { bodyOf, type Entry, sequenceOf, sessionOf } from "#core/base/entry";
 import { Admission, type Admitted } from "#core/commitlog/admission";
@@ -38,14 +38,14 @@ function fresh(admitted: Admitted): string[] {
 }
 
 describe("admission", () => {
-  it("admits only entries that every node will see as the next sequence of a live session", () => {
+  it("admits only entries that every node will see as the next sequence of a live session", async () => {
     const request = fc.record({
       pick: fc.nat(5),
       offset: fc.integer({ min: -8, max: 2 }),
       count: fc.integer({ min: 1, max: 4 }),
       taken: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(request, { maxLength: 60 }), (requests) => {
         const log = new LogBuilder();
         log.append(1, [noOp]);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { LogError } from "#core/base/errors";
 import { snapshotChunkBytesMax } from "#core/commitlog/application";
@@ -47,8 +47,8 @@ function snapshotOf(machine: CommitLog): Uint8Array[] {
 describe("commit log", () => {
   const picks = fc.array(fc.nat(20), { maxLength: 60 });
 
-  it("has the same state however the log is split into batches", () => {
-    fc.assert(
+  it("has the same state however the log is split into batches", async () => {
+    await fc.assert(
       fc.property(picks, fc.integer({ min: 1, max: 7 }), (chosen, size) => {
         const { entries } = plausibleLog(chosen);
         const whole = new CommitLog(limits);
@@ -61,8 +61,8 @@ describe("commit log", () => {
     );
   });
 
-  it("resumes from a snapshot as if it had applied the log itself", () => {
-    fc.assert(
+  it("resumes from a snapshot as if it had applied the log itself", async () => {
+    await fc.assert(
       fc.property(picks, fc.double({ min: 0, max: 1, noNaN: true }), (chosen, share) => {
         const { entries } = plausibleLog(chosen);
         const cut = Math.floor(entries.length * share);
@@ -138,8 +138,8 @@ describe("commit log", () => {
     refused([...chunks, ...chunks]);
   });
 
-  it("snapshots the state at the snapshot marker, whatever is applied while it is written", () => {
-    fc.assert(
+  it("snapshots the state at the snapshot marker, whatever is applied while it is written", async () => {
+    await fc.assert(
       fc.property(picks, picks, (before, after) => {
         const log = plausibleLog([...before, ...after]);
         const at = before.length + 1;

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import { type Application, type Command, snapshotChunkBytesMax } from "#core/commitlog/application";
 import { CommitLog } from "#core/commitlog/commit-log";
@@ -42,8 +42,8 @@ describe("outcomes", () => {
     { maxLength: 80 },
   );
 
-  it("are returned as they were stored, and evicted oldest first", () => {
-    fc.assert(
+  it("are returned as they were stored, and evicted oldest first", async () => {
+    await fc.assert(
       fc.property(plans, fc.nat(80), (plan, cut) => {
         const outcomes = new Outcomes(limits);
         const kept = new Map<number, Uint8Array>();

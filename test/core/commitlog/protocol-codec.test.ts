@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { groupId, nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
 import { entryBodyBytesMax } from "#core/base/entry";
@@ -74,24 +74,24 @@ const self = {
 };
 
 describe("client protocol codec", () => {
-  it("decodes every request to what was encoded", () => {
-    fc.assert(
+  it("decodes every request to what was encoded", async () => {
+    await fc.assert(
       fc.property(anyRequest, (m) => {
         expect(decodeRequest(requestFrame(m))).to.deep.equal(m);
       }),
     );
   });
 
-  it("decodes every response to what was encoded", () => {
-    fc.assert(
+  it("decodes every response to what was encoded", async () => {
+    await fc.assert(
       fc.property(anyResponse, (m) => {
         expect(decodeResponse(responseFrame(m))).to.deep.equal(m);
       }),
     );
   });
 
-  it("rejects every truncation and every extension of a frame", () => {
-    fc.assert(
+  it("rejects every truncation and every extension of a frame", async () => {
+    await fc.assert(
       fc.property(anyRequest, anyResponse, fc.uint8Array({ minLength: 1, maxLength: 9 }), (m, n, more) => {
         for (const [frame, decode] of [
           [requestFrame(m), decodeRequest],
@@ -112,10 +112,10 @@ describe("client protocol codec", () => {
     );
   });
 
-  it("fails only with a typed fault, whatever the input", () => {
+  it("fails only with a typed fault, whatever the input", async () => {
     const flips = fc.array(fc.tuple(fc.nat(4_000), fc.nat(255)), { minLength: 1, maxLength: 4 });
     const garbage = fc.uint8Array({ maxLength: 64 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyRequest, anyResponse, flips, garbage, (m, n, changes, noise) => {
         for (const good of [requestFrame(m), responseFrame(n), noise]) {
           const frame = good.slice();
@@ -128,8 +128,8 @@ describe("client protocol codec", () => {
     );
   });
 
-  it("does not decode a response as a request, or vice versa", () => {
-    fc.assert(
+  it("does not decode a response as a request, or vice versa", async () => {
+    await fc.assert(
       fc.property(anyRequest, anyResponse, (m, n) => {
         expect(() => decodeRequest(responseFrame(n))).to.throw(LogError, "in this direction");
         expect(() => decodeResponse(requestFrame(m))).to.throw(LogError, "in this direction");
@@ -289,8 +289,8 @@ describe("client handshake", () => {
 });
 
 describe("runs of indexes", () => {
-  it("hold consecutive indexes of one term, and return every index in order", () => {
-    fc.assert(
+  it("hold consecutive indexes of one term, and return every index in order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(30), { maxLength: 40 }), (picks) => {
         const indexes = [...new Set(picks)].sort((a, b) => a - b);
         const term = (index: number): number => Math.floor(index / 7);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Outcomes } from "#core/commitlog/outcomes";
 import { readNotes, withNotes } from "#core/commitlog/program-notes";
 import { Refusals } from "#core/commitlog/refusals";
@@ -8,8 +8,8 @@ const all = (chunks) => [...{ [Symbol.iterator]: () => chunks }];
 const chunksOf = (refusals: Refusals) => withNotes(new Outcomes().snapshot(), { name: "a", refusals });
 
 describe("Refusals", () => {
-  it("keeps those of the retained entries in a snapshot, as of its start", () => {
-    fc.assert(
+  it("keeps those of the retained entries in a snapshot, as of its start", async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.nat(20_000), { maxLength: 50 }), fc.nat(20_000), (indexes, first) => {
         const refusals = new Refusals();
         for (const index of indexes.sort((a, b) => a - b)) refusals.add(index);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Admission } from "#core/commitlog/admission";
 import { CommitLog } from "#core/commitlog/commit-log";
 import { defaultCommitLogLimits as limits } from "#core/commitlog/limits";
@@ -32,9 +32,9 @@ function leaderAfter(log: LogBuilder, secret: Uint8Array | undefined) {
 }
 
 describe("session tokens", () => {
-  it("are safe integers that only their own key turns back into the session", () => {
+  it("are safe integers that only their own key turns back into the session", async () => {
     const secrets = fc.uint8Array({ minLength: sessionSecretBytes, maxLength: sessionSecretBytes });
-    fc.assert(
+    await fc.assert(
       fc.property(secrets, fc.integer({ min: 1, max: 2 ** 52 - 2 }), (secret, session) => {
         const token = keyOf(secret).tokenOf(session);
         expect(Number.isSafeInteger(token)).equal(true);

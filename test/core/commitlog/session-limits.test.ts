@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Admission } from "#core/commitlog/admission";
 import { CommitLog } from "#core/commitlog/commit-log";
 import { defaultCommitLogLimits, sessionsCeiling } from "#core/commitlog/limits";
@@ -84,12 +84,12 @@ describe("the session limit", () => {
     expect(reported).to.deep.equal(["6 opened", "2 evicted", "3 evicted"]);
   });
 
-  it("is the leader's, whatever the limits of earlier leaders and of followers", () => {
+  it("is the leader's, whatever the limits of earlier leaders and of followers", async () => {
     const term = fc.record({
       sessionsMax: fc.integer({ min: 1, max: 6 }),
       picks: fc.array(fc.nat(9), { maxLength: 30 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(term, { maxLength: 5 }), (terms) => {
         const log = ledLog(terms);
         // Applying asserts that every append is the next sequence of a live session.
@@ -121,9 +121,9 @@ describe("the session limit", () => {
       expect(limitOf(new Uint8Array(length)), `${length} bytes`).to.equal(sessionsCeiling);
   });
 
-  it("yields the same sessions on every node, whatever a body contains", () => {
+  it("yields the same sessions on every node, whatever a body contains", async () => {
     const body = fc.oneof(fc.uint8Array({ minLength: 1, maxLength: 6 }), fc.nat(5).map(openingBody));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(body, { maxLength: 20 }), (bodies) => {
         const log = new LogBuilder();
         log.append(1, [noOp, ...bodies.map((one) => openingOf(one))]);

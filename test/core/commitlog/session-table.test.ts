@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import { type SessionRecord, SessionTable } from "#core/commitlog/session-table";
 import { NaiveSessions } from "./naive-sessions.ts";
@@ -11,8 +11,7 @@ const limits = { sessionsMax: 4, inFlightMax: 5 };
  * session.
  */
 type Action =
-  | { readonly open: true; readonly most?: number }
-  | { readonly open: false; readonly pick: number };
+  { readonly open: true; readonly most?: number } | { readonly open: false; readonly pick: number };
 
 const action: fc.Arbitrary<Action> = fc.oneof(
   {
@@ -58,8 +57,8 @@ function rest(snapshot: Iterator<SessionRecord, undefined>): SessionRecord[] {
 }
 
 describe("session table", () => {
-  it("behaves like a naive model that keeps everything, over any history", () => {
-    fc.assert(
+  it("behaves like a naive model that keeps everything, over any history", async () => {
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 80 }), (actions) => {
         const table = new SessionTable(limits);
         const naive = new NaiveSessions(limits);
@@ -69,8 +68,8 @@ describe("session table", () => {
     );
   });
 
-  it("returns a clone that is independent of the original", () => {
-    fc.assert(
+  it("returns a clone that is independent of the original", async () => {
+    await fc.assert(
       fc.property(
         fc.array(action, { maxLength: 40 }),
         fc.array(action, { maxLength: 40 }),
@@ -141,8 +140,8 @@ describe("session table", () => {
     expect(() => new SessionTable(limits).open(1, 0)).to.throw("session limit is at least 1");
   });
 
-  it("is restored unchanged from its snapshot, and behaves the same afterwards", () => {
-    fc.assert(
+  it("is restored unchanged from its snapshot, and behaves the same afterwards", async () => {
+    await fc.assert(
       fc.property(
         fc.array(action, { maxLength: 60 }),
         fc.array(action, { maxLength: 30 }),
@@ -159,9 +158,9 @@ describe("session table", () => {
     );
   });
 
-  it("snapshots every session as it was when the snapshot began, whatever changes meanwhile", () => {
+  it("snapshots every session as it was when the snapshot began, whatever changes meanwhile", async () => {
     const history = fc.array(action, { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(history, fc.array(fc.tuple(fc.nat(3), history), { maxLength: 6 }), (before, meanwhile) => {
         const table = new SessionTable(limits);
         const naive = new NaiveSessions(limits);

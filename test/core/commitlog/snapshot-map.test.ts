@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SnapshotMap } from "#core/commitlog/snapshot-map";
 
 const key = fc.integer({ min: 0, max: 12 }).map((n) => `k${n}`);
@@ -23,8 +23,8 @@ describe("a map that changes during its snapshot", () => {
     expect([...map.snapshot()].map(([name]) => name)).to.deep.equal(["a", "f"]);
   });
 
-  it("yields its contents at the start of the snapshot, each key once, whatever changes meanwhile", () => {
-    fc.assert(
+  it("yields its contents at the start of the snapshot, each key once, whatever changes meanwhile", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(key, fc.nat())),
         fc.array(step),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runTask } from "#core/base/task";
 import { snapshotChunkBytesMax } from "#core/commitlog/application";
 import { CommitFilter, newAppend, StreamReader } from "#core/events/event-calls";
@@ -40,7 +40,7 @@ function run(task) {
 }
 
 describe("EventStore", () => {
-  it("matches a model of versions and ids, across snapshots that are taken while it changes", () => {
+  it("matches a model of versions and ids, across snapshots that are taken while it changes", async () => {
     const stream = fc.constantFrom("a", "__proto__", "\ud800", "\ufeffa");
     const step = fc.tuple(
       stream,
@@ -49,7 +49,7 @@ describe("EventStore", () => {
       fc.nat(9),
       fc.boolean(),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const log = new Log();
         const [versions, firsts] = [new Map(), new Map()];

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { DelayWindow } from "#core/io/delay-window";
 
@@ -29,13 +29,13 @@ function saturate(pathAt, { bytes = 4 * kibibyte, from, to, window = new DelayWi
 }
 
 describe("a delay window", () => {
-  it("fills a path of any rate and distance, and keeps its queue short", () => {
+  it("fills a path of any rate and distance, and keeps its queue short", async () => {
     const paths = fc.record({
       rate: fc.integer({ min: 200_000, max: 5_000_000 }),
       roundTrip: fc.integer({ min: 0, max: 400 * millisecond }),
       sync: fc.option(fc.integer({ min: millisecond, max: 50 * millisecond }), { nil: undefined }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(paths, (path) => {
         const { share, latencyMax } = saturate(() => path, { from: 10 * second, to: 30 * second });
         expect(share).to.be.above(path.sync === undefined ? 0.85 : 0.55);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { second } from "#core/base/units";
 import { AgeRecord, decodeAges, encodeAges, reportOf } from "#core/io/age-record";
 import { ageAt, provenAges } from "#core/io/proven-age";
@@ -34,14 +34,14 @@ class Server {
 }
 
 describe("proven age", () => {
-  it("never exceeds the true age while a minority of the clocks, or a single one, is wrong in any way", () => {
+  it("never exceeds the true age while a minority of the clocks, or a single one, is wrong in any way", async () => {
     const step = fc.record({
       pause: fc.nat(1_000 * second),
       server: fc.nat(),
       error: fc.integer({ min: -epoch, max: epoch }),
       restarts: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), fc.array(step, { maxLength: 40 }), (count, steps) => {
         const time = { now: 0 };
         const servers = Array.from({ length: count }, () => new Server(time));

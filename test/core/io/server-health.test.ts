@@ -1,11 +1,11 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ServerHealth } from "#core/io/server-health";
 
 describe("the health of a client's servers", () => {
-  it("gives every server a turn while all fail, and retries none without its pause", () => {
+  it("gives every server a turn while all fail, and retries none without its pause", async () => {
     const attemptTimes = fc.array(fc.nat(50), { minLength: 30, maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(200), attemptTimes, (count, pause, times) => {
         let now = 0;
         const health = new ServerHealth({ monotonic: () => now }, { memory: 1_000, pause });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "#core/base/bytes";
 import { kibibyte, second } from "#core/base/units";
 import { BookieLink } from "#core/ledger/client/bookie-link";
@@ -73,9 +73,9 @@ describe("the adds on the link to a bookie", () => {
     expect(sizesOf(connections[0]).slice(8)).to.deep.equal([10, 10, 5]);
   });
 
-  it("share frames only as the bookie of the current connection allows, also when they are sent again", () => {
+  it("share frames only as the bookie of the current connection allows, also when they are sent again", async () => {
     const bookie = fc.record({ batchAddsMax: fc.constantFrom(undefined, 0, 4, 256), isFull: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(bookie, { minLength: 2, maxLength: 6 }), (bookies) => {
         const { clock, link, connections } = createLink();
         sendAll(link, 30);
@@ -94,7 +94,7 @@ describe("the adds on the link to a bookie", () => {
     );
   });
 
-  it("reach the bookie unchanged and in order, among other ledgers, recovery adds and other requests", () => {
+  it("reach the bookie unchanged and in order, among other ledgers, recovery adds and other requests", async () => {
     const unusual = fc.constantFrom(
       { ledgerId: 2n },
       { masterKey: keys[1] },
@@ -112,7 +112,7 @@ describe("the adds on the link to a bookie", () => {
       [type, ledgerId, entryId, writeFlags, flag, priority],
       [masterKey?.[0], body?.length, body?.[0]],
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(changes, (all) => {
         const { clock, link, connections } = createLink();
         link.sendRequest({ type: "bookie-info" }, second, () => {});

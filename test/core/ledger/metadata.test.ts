@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Task, wait } from "#core/base/task";
 import { formatCluster, readInstanceId, readLayout } from "#core/ledger/metadata/cluster";
 import { decodeCookie, encodeCookie } from "#core/ledger/metadata/cookie";
@@ -61,9 +61,9 @@ describe("ledger metadata", () => {
     expect(refused("BookieMetadataFormatVersion\t2\nquorumSize: 1 {")).include({ code: "malformed-frame" });
   });
 
-  it("keeps any custom metadata in both formats", () => {
+  it("keeps any custom metadata in both formats", async () => {
     const custom = fc.array(fc.tuple(fc.string({ unit: "grapheme" }), fc.uint8Array({ maxLength: 20 })));
-    fc.assert(
+    await fc.assert(
       fc.property(custom, fc.constantFrom(2 as const, 3 as const), (entries, formatVersion) => {
         const metadata = { ...open, formatVersion, customMetadata: new Map(entries) };
         const read = decodeLedgerMetadata(encodeLedgerMetadata(metadata));
@@ -116,9 +116,9 @@ describe("ledger paths", () => {
     expect(ledgerPath("long-hierarchical", 0n)).equal("000/0000/0000/0000/L0000");
   });
 
-  it("map back to the id", () => {
+  it("map back to the id", async () => {
     const layouts = fc.constantFrom("hierarchical" as const, "long-hierarchical" as const);
-    fc.assert(
+    await fc.assert(
       fc.property(layouts, fc.bigInt({ min: 0n, max: 2n ** 63n - 1n }), (layout, id) => {
         expect(ledgerIdOf(layout, ledgerPath(layout, id))).equal(id);
       }),

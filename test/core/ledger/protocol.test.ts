@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import { decodeAvailability, encodeAvailability } from "#core/ledger/protocol/availability";
 import { type DigestType, digestOf, masterKeyOf } from "#core/ledger/protocol/digest";
@@ -65,8 +65,8 @@ describe("bookie protocol", () => {
     );
   });
 
-  it("carries every 64-bit ledger and transaction id", () => {
-    fc.assert(
+  it("carries every 64-bit ledger and transaction id", async () => {
+    await fc.assert(
       fc.property(
         fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
         fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
@@ -80,7 +80,7 @@ describe("bookie protocol", () => {
     );
   });
 
-  it("decodes any bytes to a message or fails with malformed-frame", () => {
+  it("decodes any bytes to a message or fails with malformed-frame", async () => {
     const captured: string[] = golden("frames").map(({ frame }: { frame: string }) => frame);
     const corrupt = fc
       .tuple(fc.constantFrom(...captured), fc.nat(), fc.integer({ min: 1, max: 255 }), fc.nat())
@@ -89,7 +89,7 @@ describe("bookie protocol", () => {
         bytes[at % bytes.length] = (bytes[at % bytes.length] as number) ^ flip;
         return bytes.subarray(0, bytes.length - (end % 4));
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(corrupt, fc.uint8Array({ maxLength: 60 })), (bytes) => {
         for (const decode of [decodeRequest, decodeResponse]) {
           const fault = faultOf(() => decode(bytes));
@@ -115,9 +115,9 @@ describe("lists of entries", () => {
     expect(ids).deep.include([0, 1, 5, 9, 11, 13, 16, 17, 18, 19, 20]);
   });
 
-  it("hold any set of entries, and a stripe in a few bytes", () => {
+  it("hold any set of entries, and a stripe in a few bytes", async () => {
     const some = fc.uniqueArray(fc.nat({ max: 60 })).map((ids) => ids.sort((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(some, (ids) => {
         const has = decodeAvailability(encodeAvailability(ids));
         expect(Array.from({ length: 70 }, (_, id) => id).filter(has)).deep.equal(ids);
@@ -156,8 +156,8 @@ describe("entries and their digests", () => {
 
   const types: readonly DigestType[] = ["CRC32", "CRC32C", "HMAC"];
 
-  it("detects any changed byte, a wrong entry id and a wrong ledger id", () => {
-    fc.assert(
+  it("detects any changed byte, a wrong entry id and a wrong ledger id", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...types),
         fc.uint8Array({ maxLength: 100 }),

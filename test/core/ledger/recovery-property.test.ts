@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   coversAckQuorums,
   denialsToProveAbsence,
@@ -18,8 +18,8 @@ const quorums = fc
   });
 
 describe("distribution schedule", () => {
-  it("assigns each entry a write quorum of distinct bookies, and each bookie its share", () => {
-    fc.assert(
+  it("assigns each entry a write quorum of distinct bookies, and each bookie its share", async () => {
+    await fc.assert(
       fc.property(quorums, fc.maxSafeInteger(), (sizes, at) => {
         const first = Math.abs(at) % 1e12;
         const counts = new Array<number>(sizes.ensembleSize).fill(0);
@@ -36,9 +36,9 @@ describe("distribution schedule", () => {
     );
   });
 
-  it("reports coverage only if no ack quorum is left out, and so intersects every acknowledged entry", () => {
+  it("reports coverage only if no ack quorum is left out, and so intersects every acknowledged entry", async () => {
     const answers = fc.array(fc.boolean(), { minLength: 5, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(quorums, answers, fc.nat({ max: 20 }), (sizes, answered, entryId) => {
         const outside = writeSet(sizes, entryId).filter((index) => answered[index] !== true);
         if (coversAckQuorums(sizes, answered)) expect(outside.length).lessThan(sizes.ackQuorumSize);
@@ -67,9 +67,9 @@ const faults = fc.array(
 
 describe("ledger recovery under faults", function () {
   this.timeout(120_000);
-  it("never loses an acknowledged entry @slow", () => {
+  it("never loses an acknowledged entry @slow", async () => {
     let kept = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(quorums, faults, fc.nat({ max: 1_000 }), (sizes, plan, seed) => {
         const cluster = new LedgerCluster(5, seed, { "network.reset": 0.01, "network.slow": 0.1 });
         const writer = cluster.create(cluster.client({ addTimeout: 500_000, readTimeout: 500_000 }), sizes);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SessionLease } from "#core/lock/session-lease";
 import { FakeClock } from "../metadata/support/fake-clock.ts";
 
@@ -60,8 +60,8 @@ const situation = (delayMax: number) =>
     .map((one) => ({ ...one, cutAt: one.startAt + one.delays[0] + 1 + one.heldFor }));
 
 describe("the lease of a lock client's session", () => {
-  it("lapses before a leader that collects heartbeats from its followers can expire the session", () => {
-    fc.assert(
+  it("lapses before a leader that collects heartbeats from its followers can expire the session", async () => {
+    await fc.assert(
       fc.property(situation(timeout / 2), (one) => {
         const { heardAt, freshAt, lapsedAt } = run(one);
         fc.pre(freshAt !== undefined);
@@ -70,8 +70,8 @@ describe("the lease of a lock client's session", () => {
     );
   });
 
-  it("lasts for a quarter of the timeout after the last contact, if responses are prompt", () => {
-    fc.assert(
+  it("lasts for a quarter of the timeout after the last contact, if responses are prompt", async () => {
+    await fc.assert(
       fc.property(situation(timeout / 50), (one) => {
         expect(run(one).lapsedAt[0]).to.be.within(one.cutAt + timeout / 4, one.cutAt + timeout * 0.65);
       }),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { permits } from "#core/metadata/acl";
 import type { AuthenticationPolicy } from "#core/metadata/authentication";
 import { errors, operations, permissions } from "#core/metadata/codes";
@@ -26,8 +26,8 @@ describe("the SASL user named super", () => {
 describe("DIGEST-MD5", () => {
   const text = fc.string({ unit: "grapheme", minLength: 1 });
 
-  it("accepts the right password for any user name, and only for its own challenge", () => {
-    fc.assert(
+  it("accepts the right password for any user name, and only for its own challenge", async () => {
+    await fc.assert(
       fc.property(text, text, (user, password) => {
         const { token, expected } = respondTo(challengeOf(random), { user, password }, random);
         const passwords = new Map([[user, password]]);
@@ -43,8 +43,10 @@ describe("DIGEST-MD5", () => {
     expect(verify(token, random, new Map())).to.equal('there is no user "eve"');
   });
 
-  it("rejects arbitrary bytes", () => {
-    fc.assert(fc.property(fc.uint8Array(), (token) => typeof verify(token, random, new Map()) === "string"));
+  it("rejects arbitrary bytes", async () => {
+    await fc.assert(
+      fc.property(fc.uint8Array(), (token) => typeof verify(token, random, new Map()) === "string"),
+    );
   });
 });
 

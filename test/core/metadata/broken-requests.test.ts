@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { second } from "#core/base/units";
 import type { MetadataState } from "#core/metadata/state";
 import { FakeClock } from "./support/fake-clock.ts";
@@ -38,9 +38,9 @@ function dump(state: MetadataState): unknown {
 }
 
 describe("requests with flipped and missing bytes", () => {
-  it("never stop a server, are each answered or close their connection, and leave equal trees", () => {
+  it("never stop a server, are each answered or close their connection, and leave equal trees", async () => {
     expect(requests.length).to.be.above(500);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(broken, { minLength: 10, maxLength: 60 }), (all) => {
         const clock = new FakeClock(1_700_000_000_000);
         const log = new InProcessLog(clock);

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { sha1Base64 } from "#core/base/sha1";
 import { operations } from "#core/metadata/codes";
@@ -73,7 +73,7 @@ describe("jute", () => {
     expect(compared).to.be.above(700);
   });
 
-  it("keeps all 64 bits of a long, and distinguishes null from empty @slow", () => {
+  it("keeps all 64 bits of a long, and distinguishes null from empty @slow", async () => {
     interface All {
       readonly a: number;
       readonly b: bigint;
@@ -99,7 +99,7 @@ describe("jute", () => {
       e: fc.option(fc.uint8Array()),
       f: fc.option(fc.array(fc.option(text))),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(values, (value) => {
         const w = new ByteWriter();
         all.put(w, value);
@@ -116,8 +116,8 @@ describe("jute", () => {
         );
   });
 
-  it("hashes credentials with standard SHA-1 and Base64", () => {
-    fc.assert(
+  it("hashes credentials with standard SHA-1 and Base64", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(sha1Base64(bytes)).to.equal(createHash("sha1").update(bytes).digest("base64"));
       }),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ByteWriter } from "#core/base/bytes";
 import { second } from "#core/base/units";
 import { operations, zookeeperProtocol } from "#core/metadata/codes";
@@ -114,7 +114,7 @@ class Server {
 }
 
 describe("ZooKeeper requests with wrong fields", () => {
-  it("each get a response or a closed connection, and leave a state that a snapshot restores @slow", () => {
+  it("each get a response or a closed connection, and leave a state that a snapshot restores @slow", async () => {
     const property = fc.property(arbitrary, ({ operation, bytes }) => {
       const server = new Server();
       const line = server.line();
@@ -139,10 +139,10 @@ describe("ZooKeeper requests with wrong fields", () => {
         state.tree.bytes,
       ]);
     });
-    fc.assert(property, { examples, numRuns: examples.length + 300 });
+    await fc.assert(property, { examples, numRuns: examples.length + 300 });
   }).timeout(60_000);
 
-  it("any four bytes in place of a first frame close the connection or begin a frame", () => {
+  it("any four bytes in place of a first frame close the connection or begin a frame", async () => {
     const words = fc.constantFrom(...(zookeeperProtocol.words ?? []), "conf", "RUOK", "GET ");
     const property = fc.property(
       fc.oneof(words, fc.string({ minLength: 4, maxLength: 4 })),
@@ -156,6 +156,6 @@ describe("ZooKeeper requests with wrong fields", () => {
         server.expectToServe();
       },
     );
-    fc.assert(property);
+    await fc.assert(property);
   });
 });

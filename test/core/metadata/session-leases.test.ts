@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeEntry, encodeEntry } from "#core/metadata/log-entry";
 import { ScriptedEnsemble, timeoutMs } from "./support/scripted-ensemble.ts";
 
@@ -228,7 +228,7 @@ describe("a session lasts for its timeout after the last response", () => {
     expect(ensemble.committed.sessions.size).to.equal(1);
   });
 
-  it("in any order of pings, resumes, delayed entries and elections", () => {
+  it("in any order of pings, resumes, delayed entries and elections", async () => {
     const kinds = ["ping", "resume", "reset", "hold", "release", "overtake", "cut off", "reconnect", "elect"];
     const step = fc.record({
       kind: fc.constantFrom(...kinds),
@@ -236,7 +236,7 @@ describe("a session lasts for its timeout after the last response", () => {
       requestedMs: fc.constantFrom(timeoutMs, timeoutMs, 4_000),
       pauseMs: fc.constantFrom(0, 10, 60, 500, 1_500, 3_000, 5_200),
     });
-    fc.assert(fc.property(fc.nat(2), fc.array(step, { maxLength: 20, size: "max" }), checkSchedule), {
+    await fc.assert(fc.property(fc.nat(2), fc.array(step, { maxLength: 20, size: "max" }), checkSchedule), {
       numRuns: 500,
       examples: [
         [

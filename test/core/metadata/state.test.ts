@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { createFlags, type EventType, errors, eventTypes, operations } from "#core/metadata/codes";
@@ -138,8 +138,8 @@ function run(driver: Driver, model: Model, next: Step | readonly Step[]): void {
 }
 
 describe("the znode tree", () => {
-  it("matches a simple model, applies multis atomically, and deletes ephemerals with their session", () => {
-    fc.assert(
+  it("matches a simple model, applies multis atomically, and deletes ephemerals with their session", async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const driver = new Driver();
         const model = new Model();
@@ -155,8 +155,8 @@ describe("the znode tree", () => {
     );
   });
 
-  it("is restored as it was when the snapshot began, whatever happened while it was written", () => {
-    fc.assert(
+  it("is restored as it was when the snapshot began, whatever happened while it was written", async () => {
+    await fc.assert(
       fc.property(steps, steps, (first, second) => {
         const driver = new Driver();
         const model = new Model();

@@ -1,7 +1,7 @@
 import { deepStrictEqual } from "node:assert";
 import * as fs from "node:fs";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { parentOf } from "#core/metadata/path";
@@ -71,8 +71,8 @@ function filled(count: number): Tree {
 }
 
 describe("the tree in memory", () => {
-  it("behaves like a map, with znodes added and removed in any order", () => {
-    fc.assert(
+  it("behaves like a map, with znodes added and removed in any order", async () => {
+    await fc.assert(
       fc.property(changes, (all) => {
         const tree = Tree.fresh();
         const model = new Map(tree.entries());
@@ -82,14 +82,14 @@ describe("the tree in memory", () => {
     );
   });
 
-  it("snapshots the moment at which the snapshot began, and restores it from chunks cut anywhere", () => {
-    fc.assert(
+  it("snapshots the moment at which the snapshot began, and restores it from chunks cut anywhere", async () => {
+    await fc.assert(
       fc.property(changes, changes, fc.integer({ min: 50, max: 50_000 }), (before, during, cut) => {
         const [state, copy] = [new MetadataState(), new MetadataState()];
         const model = new Map(state.tree.entries());
         for (const one of before) change(state.tree, model, one);
         const [captured, chunks, restorer] = [new Map(model), state.snapshot(), copy.restorer()];
-        for (let done = false; !done; ) {
+        for (let done = false; !done;) {
           for (const one of during.splice(0, 20)) change(state.tree, model, one);
           const { value = new Uint8Array(0) } = chunks.next();
           for (let at = 0; at < value.length; at += cut) restorer.add(value.subarray(at, at + cut));

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
@@ -100,7 +100,7 @@ class Line {
 }
 
 describe("requests of the log's frame protocol", () => {
-  it("with wrong fields each get a response or a closed connection, and the node serves and restarts @slow", () => {
+  it("with wrong fields each get a response or a closed connection, and the node serves and restarts @slow", async () => {
     const log = new TrimmedGroup(1, 1, () => undefined);
     log.append(3);
     const { arbitrary, examples } = mutations(
@@ -117,7 +117,7 @@ describe("requests of the log's frame protocol", () => {
       log.run(0.2);
       expect(next.responses.map(({ type }) => type)).to.deep.equal(["read-only-set", "appended"]);
     });
-    fc.assert(property, { examples, numRuns: examples.length + 200 });
+    await fc.assert(property, { examples, numRuns: examples.length + 200 });
     const { state } = log.registersOf(n0);
     log.cluster.crash(n0, "kill");
     log.cluster.start(n0);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { groupId, type NodeId } from "#core/base/brand";
 import { Client } from "#core/client/client";
 import { clientConfig } from "#core/client/client-config";
@@ -84,9 +84,9 @@ class Counting {
 }
 
 describe("the outcome of a command", () => {
-  it("is that of its first attempt, whichever leader answers its retry @slow", () => {
+  it("is that of its first attempt, whichever leader answers its retry @slow", async () => {
     let retried = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat(1_000),
         fc.array(fc.integer({ min: 50_000, max: 900_000 }), { minLength: 2, maxLength: 4 }),

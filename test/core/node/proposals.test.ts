@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bodyOf, type Entry, emptyLogEnd, encodeEntries, endOf, recordOverheadBytes } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { Admission } from "#core/commitlog/admission";
@@ -78,14 +78,14 @@ describe("pending appends", () => {
     expect(propose(appendsOf(5, 200_000)).proposalSizes).to.deep.equal([2, 2, 1]);
   });
 
-  it("get the same results and log together as one by one, also if some are refused", () => {
+  it("get the same results and log together as one by one, also if some are refused", async () => {
     const appends = fc.array(fc.array(fc.uint8Array({ maxLength: 12 }), { maxLength: 4 }), { maxLength: 12 });
     const limits = fc.record({
       appendEntriesMax: fc.integer({ min: 1, max: 30 }),
       entryBodyBytesMax: fc.integer({ min: 8, max: 14 }),
       logEntriesMax: fc.integer({ min: 0, max: 30 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(appends, limits, (appends, limits) => {
         const together = propose(appends, limits);
         const oneByOne = propose(appends, { ...limits, flushesEach: true });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, emptyLogEnd } from "#core/base/entry";
 import type { Message } from "#core/raft/message";
 import { endOfAll } from "#soak/storage/log-script";
@@ -303,11 +303,11 @@ function run(given: Case): World | undefined {
 }
 
 describe("a follower that is repaired while leaders truncate its log", () => {
-  it("acknowledges, applies and finally holds exactly its leader's entries @slow", () => {
+  it("acknowledges, applies and finally holds exactly its leader's entries @slow", async () => {
     let cutsThroughCorruption = 0;
     let mendings = 0;
     let torn = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(cases, (given) => {
         const world = run(given);
         if (world === undefined) {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { deepCopy } from "#core/program/deep-copy";
 import { Refusal } from "#core/program/json-outcome";
 import { Program } from "#core/program/program";
@@ -123,8 +123,8 @@ describe("the state of a program", () => {
 });
 
 describe("deepCopy", () => {
-  it("copies every JSON value", () => {
-    fc.assert(
+  it("copies every JSON value", async () => {
+    await fc.assert(
       fc.property(fc.json(), (text) => {
         const value: unknown = JSON.parse(`{"__proto__":${text},"constructor":[${text}]}`);
         expect(JSON.stringify(deepCopy(value))).to.equal(JSON.stringify(value));

@@ -1,12 +1,10 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { jsonOutcome, Refusal } from "#core/program/json-outcome";
 import { Program } from "#core/program/program";
 
 type Command =
-  | { readonly add: string; readonly text: string }
-  | { readonly drop: string }
-  | { readonly list: true };
+  { readonly add: string; readonly text: string } | { readonly drop: string } | { readonly list: true };
 
 /** Keeps lists under keys, and lists them in key order. */
 class Lists extends Program<Command, unknown> {
@@ -64,8 +62,8 @@ describe("a program with JSON commands", () => {
     { maxLength: 40 },
   );
 
-  it("resumes from a snapshot exactly like the program that wrote it, including its key order", () => {
-    fc.assert(
+  it("resumes from a snapshot exactly like the program that wrote it, including its key order", async () => {
+    await fc.assert(
       fc.property(commands, commands, commands, (before, meanwhile, after) => {
         const first = new Lists();
         new Log().given(first, before);
@@ -85,8 +83,8 @@ describe("a program with JSON commands", () => {
     );
   });
 
-  it("is unchanged when it refuses a command", () => {
-    fc.assert(
+  it("is unchanged when it refuses a command", async () => {
+    await fc.assert(
       fc.property(commands, (some) => {
         const lists = new Lists();
         const log = new Log();

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { requests } from "#core/broker/protocol/codes";
 import { encodeBatch, encodeJob, jobOf } from "#core/queue/job-format";
 import { InProcessBroker } from "../broker/support/own-broker.ts";
@@ -19,8 +19,8 @@ const job = fc.record({
 });
 
 describe("a job", () => {
-  it("keeps its id, data, key and headers in a batch that a broker stores", () => {
-    fc.assert(
+  it("keeps its id, data, key and headers in a batch that a broker stores", async () => {
+    await fc.assert(
       fc.property(fc.array(job, { minLength: 1, maxLength: 5 }), (jobs) => {
         const broker = new InProcessBroker();
         const body = encodeBatch(jobs.map((one, at) => encodeJob(`id${at}`, one)));

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Effect } from "#core/raft/event";
 import { retransmitTimeout } from "#core/raft/timeouts";
 import { type Member, RaftNetwork } from "../../support/raft-network.ts";
@@ -157,7 +157,7 @@ const scripts = fc.record({
 });
 
 describe("a Raft group under loss, duplication, reordering, partitions and crashes", () => {
-  it("keeps every property of figure 3, answers only linearizable reads, and recovers once the faults stop @slow", () => {
+  it("keeps every property of figure 3, answers only linearizable reads, and recovers once the faults stop @slow", async () => {
     let crashes = 0;
     let reads = 0;
     let committed = 0;
@@ -181,7 +181,10 @@ describe("a Raft group under loss, duplication, reordering, partitions and crash
       committed += network.committed.length;
     });
     // Shrinking a script of this length can take more than ten minutes, and mocha cannot interrupt it.
-    fc.assert(property, { numRuns: 300, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true });
+    await fc.assert(property, {
+      numRuns: 300,
+      plugins: [fc.interruptAfterTimeLimit(60_000, { failOnInterrupt: true })],
+    });
     // Check that the runs were not vacuous.
     expect(crashes).to.be.greaterThan(60);
     expect(reads).to.be.greaterThan(60);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { emptyLogEnd, encodeEntries, endOf } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
@@ -109,8 +109,8 @@ const appends: fc.Arbitrary<AppendEntries> = fc
   });
 
 describe("Raft's codec", () => {
-  it("round-trips every message", () => {
-    fc.assert(
+  it("round-trips every message", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fixed, appends), (message) => {
         expect(plain(decode(encode(message)))).to.deep.equal(plain(message));
       }),
@@ -137,8 +137,8 @@ describe("Raft's codec", () => {
     expect(plain(message)).to.deep.equal(plain(appendFrom(1, log, 0, -1, 2)));
   });
 
-  it("rejects every truncated frame as malformed", () => {
-    fc.assert(
+  it("rejects every truncated frame as malformed", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fixed, appends), fc.nat(), (message, at) => {
         const frame = encode(message);
         expect(() => decode(frame.slice(0, at % frame.length)))
@@ -149,10 +149,10 @@ describe("Raft's codec", () => {
     );
   });
 
-  it("decodes random bytes to a message or fails with a typed error", () => {
+  it("decodes random bytes to a message or fails with a typed error", async () => {
     const bytes = fc.uint8Array({ maxLength: 200 });
     const kinds = fc.tuple(fc.nat(13), bytes).map(([kind, rest]) => Uint8Array.from([kind, ...rest]));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(bytes, kinds), (frame) => {
         try {
           const message = decodeMessage(new ByteReader(frame));
@@ -165,11 +165,11 @@ describe("Raft's codec", () => {
     );
   });
 
-  it("detects a flipped bit in any record, and in the fields that the records chain from", () => {
+  it("detects a flipped bit in any record, and in the fields that the records chain from", async () => {
     const message = appendFrom(5, makeLog([1, 1, 2, 3]), 0);
     const frame = encode(message);
     const records = message.entries.reduce((sum, entry) => sum + entry.size, 0);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(records - 1), fc.nat(7), (at, bit) => {
         const bad = frame.slice();
         const place = bad.length - records + at;

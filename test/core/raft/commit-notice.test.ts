@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { commitNoticeDelayMax } from "#core/raft/commit-notice";
 import { Machine, node } from "../../support/raft-machine.ts";
 
@@ -57,12 +57,12 @@ class Leader {
 }
 
 describe("a leader's commit notices", () => {
-  it("reach a follower within the limit, whatever the gaps between appends", () => {
+  it("reach a follower within the limit, whatever the gaps between appends", async () => {
     const gaps = fc.array(fc.oneof(fc.nat(1_000), fc.nat(3 * commitNoticeDelayMax)), {
       minLength: 40,
       maxLength: 200,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(gaps, (list) => {
         const leader = new Leader();
         for (const gap of list) {

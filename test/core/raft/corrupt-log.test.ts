@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry, TermRun } from "#core/base/entry";
 import { Raft } from "#core/raft/raft";
 import {
@@ -74,8 +74,8 @@ const cases = fc
   });
 
 describe("a follower whose log has a corrupt range", () => {
-  it("never truncates an entry that its leader holds, and acknowledges nothing after the range @slow", () => {
-    fc.assert(
+  it("never truncates an entry that its leader holds, and acknowledges nothing after the range @slow", async () => {
+    await fc.assert(
       fc.property(cases, ({ follower, leaders, common, first: front, last, each, mendings }) => {
         let first = front;
         const end = endOfLog(follower);

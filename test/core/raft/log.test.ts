@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { RaftLog } from "#core/raft/log";
 import { endOfLog, makeLog, termRuns } from "../../support/raft-machine.ts";
@@ -91,11 +91,11 @@ class Model {
 }
 
 describe("Raft's log", () => {
-  it("behaves like a plain list of entries through appends, truncations, syncs and evictions", () => {
+  it("behaves like a plain list of entries through appends, truncations, syncs and evictions", async () => {
     const start = fc
       .array(fc.integer({ min: 1, max: 3 }), { maxLength: 10 })
       .map((list) => list.sort((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(start, lives, (terms, acts) => {
         const model = new Model(makeLog(terms));
         model.check();
@@ -108,11 +108,11 @@ describe("Raft's log", () => {
     );
   });
 
-  it("finds the last index up to a bound whose term is at most a given one", () => {
+  it("finds the last index up to a bound whose term is at most a given one", async () => {
     const terms = fc
       .array(fc.integer({ min: 1, max: 6 }), { maxLength: 20 })
       .map((list) => list.sort((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(terms, fc.integer({ min: -1, max: 25 }), fc.nat(7), (list, index, term) => {
         let expected = Math.min(index, list.length - 1);
         while (expected >= 0 && (list[expected] as number) > term) expected -= 1;

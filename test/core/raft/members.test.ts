@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeEntries } from "#core/base/entry";
 import { majority } from "#core/base/quorum";
 import { changeContent } from "#core/commitlog/group-entry";
@@ -73,12 +73,12 @@ describe("members in the log", () => {
     expect(m.raft.view.members).to.deep.equal(list(4, [3]));
   });
 
-  it("need a majority of the old voters and a majority of the new ones", () => {
-    fc.assert(
+  it("need a majority of the old voters and a majority of the new ones", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 6 }),
         fc.boolean(),
-        fc.infiniteStream(fc.boolean()),
+        fc.iterator(fc.boolean(), { minLength: Infinity }),
         (count, grows, acks) => {
           const without = list(count + 1, [count]);
           const [before, after] = grows ? [without, list(count + 1)] : [list(count + 1), without];

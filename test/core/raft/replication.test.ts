@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { AppendEntries } from "#core/raft/message";
 import { accepted, content, endOfLog, Machine, makeLog, node, refusal } from "../../support/raft-machine.ts";
 import { RaftNetwork } from "../../support/raft-network.ts";
@@ -9,7 +9,7 @@ function bytesOf(message: AppendEntries): number {
 }
 
 describe("Raft's replication", () => {
-  it("keeps what is in flight to a follower within its limits, in messages and in bytes", () => {
+  it("keeps what is in flight to a follower within its limits, in messages and in bytes", async () => {
     const acts = fc.array(fc.record({ propose: fc.nat(4), size: fc.nat(120), ack: fc.nat(100) }), {
       maxLength: 60,
     });
@@ -19,7 +19,7 @@ describe("Raft's replication", () => {
       messageBytesMax: fc.integer({ min: 60, max: 400 }),
       messageEntriesMax: fc.integer({ min: 1, max: 6 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(limits, acts, (config, list) => {
         const m = new Machine({ config });
         m.becomeReadyLeader();
@@ -189,10 +189,10 @@ describe("Raft's replication", () => {
     expect(m.effects("append")).to.have.length(1);
   });
 
-  it("finds where two logs agree in at most one round per term of the follower's divergent suffix", () => {
+  it("finds where two logs agree in at most one round per term of the follower's divergent suffix", async () => {
     const tail = fc.array(fc.integer({ min: 2, max: 9 }), { minLength: 1, maxLength: 60 });
     const sorted = tail.map((list) => list.sort((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(5), sorted, sorted, (common, leaderTail, followerTail) => {
         const network = new RaftNetwork(3);
         const base = Array<number>(common).fill(1);

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type GroupId, type NodeId, nodeId } from "#core/base/brand";
 import { putU32 } from "#core/base/bytes";
 import { crc32c } from "#core/base/crc32c";
@@ -61,8 +61,8 @@ function eachChange(bytes: Uint8Array, test: (changed: Uint8Array, at: number) =
 }
 
 describe("storage codecs", () => {
-  it("batch headers decode only at their own position and in their own directory", () => {
-    fc.assert(
+  it("batch headers decode only at their own position and in their own directory", async () => {
+    await fc.assert(
       fc.property(batchHeader, u53, u53, (header, position, other) => {
         const bytes = encodeBatchHeader(header, seed, position);
         expect(bytes).to.have.length(64);
@@ -180,8 +180,8 @@ describe("storage codecs", () => {
       .with.property("code", "damaged");
   });
 
-  it("positions and segment names round-trip", () => {
-    fc.assert(
+  it("positions and segment names round-trip", async () => {
+    await fc.assert(
       fc.property(fc.nat(0x1f_ffff), u32, (segment, offset) => {
         expect(toFilePosition(positionOf(segment, offset))).to.deep.equal({ segment, offset });
         expect(segmentNumber(segmentName(segment))).to.equal(segment);
@@ -198,8 +198,8 @@ describe("storage codecs", () => {
     expect([0, 1, 64, 65].map(frameBytes)).to.deep.equal([64, 128, 128, 192]);
   });
 
-  it("the sparse index finds the last batch that begins at or before an index, within its interval", () => {
-    fc.assert(
+  it("the sparse index finds the last batch that begins at or before an index, within its interval", async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.record({ entries: fc.integer({ min: 1, max: 5 }), bytes: fc.integer({ min: 64, max: 900 }) }),

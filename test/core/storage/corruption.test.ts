@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { everyChoice } from "#soak/storage/every-choice";
@@ -51,7 +51,7 @@ describe("corruption", () => {
     }
   });
 
-  it("of any range, of whole files and of several places together is detected and repaired @slow", () => {
+  it("of any range, of whole files and of several places together is detected and repaired @slow", async () => {
     const names = segmentsOf(made.disk);
     const hurt = fc.record({
       segment: fc.nat(names.length - 2),
@@ -59,7 +59,7 @@ describe("corruption", () => {
       length: fc.oneof(fc.nat(100), fc.nat(6_000)),
       how: fc.constantFrom("zero" as const, "noise" as const, "shorten" as const, "remove" as const),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(hurt, { minLength: 1, maxLength: 3 }), (hurts) => {
         const disk = made.disk.crashed(() => 0);
         const last = names[names.length - 2] as string;

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nodeId } from "#core/base/brand";
 import { getU32 } from "#core/base/bytes";
 import { emptyLogEnd } from "#core/base/entry";
@@ -56,9 +56,9 @@ function cutUnsynced(log: TestLog, segment: string, from: number): void {
 }
 
 describe("a crash", () => {
-  it("loses nothing that was reported as synced, and resurrects nothing that was truncated @slow", () => {
-    fc.assert(
-      fc.property(steps, fc.infiniteStream(fc.nat(0xffff)), (script, chance) => {
+  it("loses nothing that was reported as synced, and resurrects nothing that was truncated @slow", async () => {
+    await fc.assert(
+      fc.property(steps, fc.iterator(fc.nat(0xffff), { minLength: Infinity }), (script, chance) => {
         const log = new ModelledLog();
         for (const step of script) log.step(step, (choices) => chance.next().value % choices);
         log.step({ do: "disk", calls: undefined }, () => 0);
@@ -68,13 +68,13 @@ describe("a crash", () => {
     );
   });
 
-  it("after a failed write or sync keeps everything reported before the failure, and nothing was reported after it @slow", () => {
+  it("after a failed write or sync keeps everything reported before the failure, and nothing was reported after it @slow", async () => {
     let failures = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         steps,
         fc.integer({ min: 1, max: 60 }),
-        fc.infiniteStream(fc.nat(0xffff)),
+        fc.iterator(fc.nat(0xffff), { minLength: Infinity }),
         (script, calls, chance) => {
           const choose = (choices: number): number => chance.next().value % choices;
           const log = runToFailure(script, calls, choose);
@@ -95,15 +95,15 @@ describe("a crash", () => {
     expect(failures).to.be.greaterThan(0);
   });
 
-  it("of the machine loses nothing either, after a failed write or sync and a restart from the page cache @slow", () => {
+  it("of the machine loses nothing either, after a failed write or sync and a restart from the page cache @slow", async () => {
     let failures = 0;
     let cuts = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         steps,
         steps,
         fc.integer({ min: 1, max: 60 }),
-        fc.infiniteStream(fc.nat(0xffff)),
+        fc.iterator(fc.nat(0xffff), { minLength: Infinity }),
         (script, more, calls, chance) => {
           const choose = (choices: number): number => chance.next().value % choices;
           const log = runToFailure(script, calls, choose);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describeEntries, indexRange, intersect, rangeAt, subtract, union } from "#core/storage/entry-range";
 
 const indexes = Array.from({ length: 32 }, (_, index) => index);
@@ -8,8 +8,8 @@ const contains = (list, index) =>
   list.some(({ before, after }) => before.index < index && index <= after.index);
 
 describe("ranges of entries", () => {
-  it("behave like sets of indexes, and stay ascending without touching each other", () => {
-    fc.assert(
+  it("behave like sets of indexes, and stay ascending without touching each other", async () => {
+    await fc.assert(
       fc.property(ranges, ranges, (left, right) => {
         const results = [
           [union(left), (index) => contains(left, index)],

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { emptyLogEnd } from "#core/base/entry";
 import { mebibyte } from "#core/base/units";
 import { defaultStoreLimits, firstSegmentBytes } from "#core/storage/options";
@@ -16,9 +16,9 @@ const options = {
 const first = "g0/segment-0000000000";
 
 describe("the first segment of a log", () => {
-  it("has 32 MiB by default, and always more than the reserve", () => {
+  it("has 32 MiB by default, and always more than the reserve", async () => {
     expect(firstSegmentBytes(defaultStoreLimits)).to.equal(32 * mebibyte);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 2 ** 19 }), fc.nat(50), (pages, percent) => {
         const segmentBytes = 4_096 * pages;
         const reserveBytes = Math.floor((segmentBytes * percent) / 100);
@@ -29,8 +29,8 @@ describe("the first segment of a log", () => {
     );
   });
 
-  it("keeps the reserve on a nearly full disk, however far the appends outrun the preallocation", () => {
-    fc.assert(
+  it("keeps the reserve on a nearly full disk, however far the appends outrun the preallocation", async () => {
+    await fc.assert(
       fc.property(fc.nat(200_000), fc.integer({ min: 500, max: 8_000 }), (freeBytes, bytes) => {
         const disk = new MemoryDisk();
         const log = new TestLog(disk, options);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import { recordOf, type TestLog } from "#soak/storage/log-script";
 import { logOf, type Made, segmentsOf, type Written } from "./corrupt-log.ts";

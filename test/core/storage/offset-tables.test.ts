@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { DiskFault } from "#core/io/disk";
 import type { ReadOutcomes } from "#core/storage/direct-reader";
@@ -52,13 +52,13 @@ function written(options = large, disk = new MemoryDisk()): TestLog {
 }
 
 describe("offset tables", () => {
-  it("return the log's entries after any truncation, trim, crash, corrupt table or run of an older version @slow", () => {
+  it("return the log's entries after any truncation, trim, crash, corrupt table or run of an older version @slow", async () => {
     const step = fc.record({
       kind: fc.constantFrom("append", "append", "append", "truncate", "trim", "crash", "older", "flip"),
       lengths: fc.array(fc.oneof(fc.nat(8), fc.nat(900)), { minLength: 1, maxLength: 12 }),
       at: fc.nat(9_999),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 8, maxLength: 20 }), (steps) => {
         let log = new TestLog(new MemoryDisk(), small);
         let model: Entry[] = [];

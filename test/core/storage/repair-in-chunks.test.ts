@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, emptyLogEnd, endOf, type LogEnd } from "#core/base/entry";
 import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
 import type { MemoryDisk } from "#soak/storage/memory-disk";
@@ -69,7 +69,7 @@ function hurt(disk: MemoryDisk, how: typeof hurts extends fc.Arbitrary<infer T> 
 }
 
 describe("a corrupt range that is repaired in chunks", () => {
-  it("ends up intact, whatever the chunks are and wherever the power fails @slow", () => {
+  it("ends up intact, whatever the chunks are and wherever the power fails @slow", async () => {
     let largest = 0;
     const property = fc.property(
       hurts,
@@ -113,7 +113,7 @@ describe("a corrupt range that is repaired in chunks", () => {
         expectWhole(again);
       },
     );
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
     expect(largest).to.be.greaterThan(10);
   });
 

@@ -29,7 +29,7 @@ describe("the preallocated segment", () => {
       disk.run();
     }
     const ahead: { used: number; zeros: number }[] = [];
-    for (let used = 5_120; used < 46_000; ) {
+    for (let used = 5_120; used < 46_000;) {
       const entries = makeEntries(endOfAll(all, emptyLogEnd), 1, [900]);
       all.push(...entries);
       log.store.append(entries);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toFilePosition } from "#core/storage/format/format";
 import { SparseIndex } from "#core/storage/sparse-index";
 
@@ -10,8 +10,8 @@ const batches = fc.array(fc.record({ bytes: fc.integer({ min: 1, max: 40 }), alw
 });
 
 describe("sparse index", () => {
-  it("remembers a bounded number of batches, and finds one at or before any index", () => {
-    fc.assert(
+  it("remembers a bounded number of batches, and finds one at or before any index", async () => {
+    await fc.assert(
       fc.property(batches, fc.integer({ min: 2, max: 12 }), (list, max) => {
         const index = new SparseIndex(8, max);
         const pinned = list.filter(({ always }, i) => always && i % 9 === 0).length;

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
 import { endOfAll, recordOf, TestLog } from "#soak/storage/log-script";
 import { options } from "./corrupt-log.ts";
@@ -27,7 +27,7 @@ function mendRange(log: TestLog, range: { first: number; last: number }, pieces:
 }
 
 describe("transient corruption", () => {
-  it("is repaired without affecting its neighbours, however the ranges overlap @slow", () => {
+  it("is repaired without affecting its neighbours, however the ranges overlap @slow", async () => {
     let together = 0;
     const property = fc.property(misreads, fc.boolean(), fc.boolean(), (all, pieces, backwards) => {
       const log = new TestLog(
@@ -52,7 +52,7 @@ describe("transient corruption", () => {
       expect(again.recovered.end).to.deep.equal(endOfAll(made.all, emptyLogEnd));
       expect(again.readAll().map(recordOf)).to.deep.equal(made.all.map(recordOf));
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
     expect(together, "ranges that were joined").to.be.greaterThan(10);
   });
 

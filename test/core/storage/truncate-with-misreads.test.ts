@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { emptyLogEnd } from "#core/base/entry";
 import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
 import { options } from "./corrupt-log.ts";
@@ -49,7 +49,7 @@ function cut(log: TestLog, from: number, misled: During | null): void {
 }
 
 describe("a truncation on a disk that misreads", () => {
-  it("happens at the right position, and later appends survive, whatever the disk returned before and during it @slow", () => {
+  it("happens at the right position, and later appends survive, whatever the disk returned before and during it @slow", async () => {
     const property = fc.property(misreads, fc.nat(6), during, (all, ahead, misled) => {
       const log = new TestLog(
         made.disk.crashed(() => 0),
@@ -79,6 +79,6 @@ describe("a truncation on a disk that misreads", () => {
       expect(again.recovered.corruptIndexes).to.deep.equal([]);
       expect(again.readAll().map(recordOf)).to.deep.equal(wanted.map(recordOf));
     });
-    fc.assert(property, { numRuns: 400 });
+    await fc.assert(property, { numRuns: 400 });
   });
 });

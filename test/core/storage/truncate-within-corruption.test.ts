@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
 import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
 import type { MemoryDisk } from "#soak/storage/memory-disk";
@@ -185,10 +185,10 @@ describe("a log that is truncated within a corrupt range", () => {
       }
   });
 
-  it("accepts the leader's records there, of any size, even after a crash at any time @slow", () => {
+  it("accepts the leader's records there, of any size, even after a crash at any time @slow", async () => {
     let through = 0;
     let larger = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(cases, (sample) => {
         let log = reopened(harmed(sample));
         const [hole] = log.store.corruptIndexes();

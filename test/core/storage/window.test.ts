@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Task, wait } from "#core/base/task";
 import { DiskFault, type DiskFile } from "#core/io/disk";
 import { Window } from "#core/storage/window";
@@ -23,9 +23,9 @@ function made(): { readonly disk: MemoryDisk; readonly file: DiskFile } {
 }
 
 describe("a window on a segment", () => {
-  it("returns the file's bytes wherever it is moved, with or without read-ahead", () => {
+  it("returns the file's bytes wherever it is moved, with or without read-ahead", async () => {
     const moves = fc.array(fc.record({ by: fc.integer({ min: -900, max: 900 }), length: fc.nat(1_500) }));
-    fc.assert(
+    await fc.assert(
       fc.property(moves, fc.boolean(), fc.boolean(), (steps, readsAhead, early) => {
         const { disk, file } = made();
         const window = new Window(700, readsAhead);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Deduplicator } from "#core/stream/deduplicator";
 import type { Dlsn } from "#core/stream/dlsn";
 import { decodeTrailer, type EntryTrailer, encodeTrailer } from "#core/stream/entry-trailer";
@@ -19,13 +19,13 @@ const origin = (writer: string, sequence: number, firstPending = 1) => ({
 });
 
 describe("deduplication of stream records", () => {
-  it("returns a stored record's position or admits that it cannot, also from the trailers alone", () => {
+  it("returns a stored record's position or admits that it cannot, also from the trailers alone", async () => {
     const entries = fc.array(fc.array(fc.constantFrom("a", "b", "c", "d"), { minLength: 1 }), {
       minLength: 1,
       maxLength: 50,
       size: "max",
     });
-    fc.assert(
+    await fc.assert(
       fc.property(entries, fc.constantFrom(2, 10, 1_000), (batches, runsMax) => {
         const clock = { wall: () => 0, monotonic: () => 0 };
         const live = new Deduplicator(clock, emptyTable(runsMax), 7n, 1);

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter } from "#core/base/bytes";
 import { decompressLz4 } from "#core/base/lz4";
 import { type Binding, bindingText, decodeBinding, encodeBinding } from "#core/stream/binding";
@@ -20,7 +20,7 @@ const count = fc.integer({ min: 0, max: 2 ** 40 });
 const txid = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 
 describe("stream formats", () => {
-  it("a DLSN round-trips through DistributedLog's text and Base64 forms", () => {
+  it("a DLSN round-trips through DistributedLog's text and Base64 forms", async () => {
     expect(encodeDlsn({ segment: 1, entryId: 0, slot: 0 })).to.equal("AQAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAA==");
     expect(encodeDlsn({ segment: 1, entryId: 21_044, slot: 0 })).to.equal(
       "AQAAAAAAAAABAAAAAAAAUjQAAAAAAAAAAA==",
@@ -29,12 +29,12 @@ describe("stream formats", () => {
       "DLSN{logSegmentSequenceNo=1, entryId=21044, slotId=0}",
     );
     const place = fc.record({ segment: count, entryId: count, slot: count });
-    fc.assert(
+    await fc.assert(
       fc.property(place, (one) => {
         expect(decodeDlsn(encodeDlsn(one))).to.deep.equal(one);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(place, place, (a, b) => {
         const order = Math.sign(compareDlsn(a, b));
         expect(order).to.equal(-Math.sign(compareDlsn(b, a)) + 0);
@@ -44,7 +44,7 @@ describe("stream formats", () => {
     expect(() => decodeDlsn("nonsense")).to.throw("not a valid DLSN");
   });
 
-  it("records round-trip through their entry, and a malformed entry is rejected", () => {
+  it("records round-trip through their entry, and a malformed entry is rejected", async () => {
     const record: fc.Arbitrary<StreamRecord> = fc.record({
       txid,
       payload: fc.uint8Array({ maxLength: 40 }),
@@ -52,7 +52,7 @@ describe("stream formats", () => {
       control: fc.boolean(),
       endOfStream: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 10 }), fc.nat(), (records, cut) => {
         const entry = encodeRecords(records);
         expect(decodeRecords(entry)).to.deep.equal(records);
@@ -80,11 +80,11 @@ describe("stream formats", () => {
     }
   });
 
-  it("an LZ4 block decompresses to the declared size, or is rejected", () => {
+  it("an LZ4 block decompresses to the declared size, or is rejected", async () => {
     // "ab", then 9 bytes repeated from 2 back, then "c".
     const packed = Uint8Array.of(0x25, 0x61, 0x62, 2, 0, 0x10, 0x63);
     expect(Buffer.from(decompressLz4(packed, 12)).toString()).to.equal("abababababac");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(2_000), (bytes, length) => {
         try {
           expect(decompressLz4(bytes, length)).to.have.length(length);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MetadataFault } from "#core/io/metadata";
 import { arrangeEnsemble } from "#core/ledger/client/placement";
 import { ensureNode } from "#core/ledger/metadata/ledger-ids";
@@ -96,9 +96,9 @@ describe("streams without one of three bookies", function () {
     expect(receivers).to.have.length(3).and.include("10.0.1.0:3181");
   });
 
-  it("get an ensemble whenever some order of the bookies has ack quorums", () => {
+  it("get an ensemble whenever some order of the bookies has ack quorums", async () => {
     const size = fc.integer({ min: 1, max: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(size, size, size, fc.nat(), (a, b, c, draw) => {
         const [ackQuorumSize = 1, writeQuorumSize = 1, ensembleSize = 1] = [a, b, c].sort();
         const names = namesOf(ensembleSize);

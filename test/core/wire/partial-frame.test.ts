@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sameBytes } from "#core/base/bytes";
 import { PartialFrame } from "#core/wire/partial-frame";
 import { allocationsOf } from "../../support/allocations.ts";
@@ -20,13 +20,13 @@ class Meter {
 }
 
 describe("a partial frame", () => {
-  it("is complete after exactly its bytes, in chunks of any size, and is charged in proportion to them", () => {
+  it("is complete after exactly its bytes, in chunks of any size, and is charged in proportion to them", async () => {
     const cases = fc.record({
       frameBytes: fc.oneof(fc.integer({ min: 1, max: 9_000 }), fc.integer({ min: 1, max: 200_000 })),
       before: fc.oneof(fc.nat(8), fc.nat(65_000)),
       sizes: fc.array(fc.oneof(fc.nat(30), fc.nat(9_000)), { minLength: 1, maxLength: 8 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ frameBytes, before, sizes }) => {
         // Other frames precede and follow it.
         const input = new Uint8Array(before + frameBytes + 100).map((_, n) => n % 251);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes, putU32 } from "#core/base/bytes";
 import type { WireProtocol } from "#core/io/wire";
 import { WireReader } from "#core/wire/wire-reader";
@@ -38,10 +38,10 @@ class Meter {
 }
 
 describe("reader of foreign frames", () => {
-  it("returns the same frames however the bytes are split, and retains no memory for them", () => {
+  it("returns the same frames however the bytes are split, and retains no memory for them", async () => {
     const sizes = fc.array(fc.oneof(fc.nat(20), fc.nat(30_000)), { maxLength: 12 });
     const cuts = fc.array(fc.nat(9_000), { minLength: 1, maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, cuts, (frames, chunks) => {
         const sent = frames.map((size, i) => new Uint8Array(size).fill(i + 1));
         const bytes = concatBytes(sent.flatMap((frame) => [lengthOf(frame.length), frame]));

@@ -10,7 +10,7 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
   this.timeout(300_000);
   const { shell, type } = guideShell();
   const until = async (command: string, wanted: RegExp): Promise<void> => {
-    for (const late = Date.now() + 60_000; !wanted.test((await shell.type(command)).output); )
+    for (const late = Date.now() + 60_000; !wanted.test((await shell.type(command)).output);)
       if (Date.now() > late) throw new Error(`${command} never shows ${wanted}`);
   };
   const store = (node: number): string => `/tmp/rmqstore/node0${node}`;

@@ -20,7 +20,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     return new Map([...rows].map(([, id, address = ""]) => [Number(id), address]));
   };
   const until = async (holds: () => Promise<boolean>): Promise<void> => {
-    for (const late = Date.now() + 20_000; !(await holds()); )
+    for (const late = Date.now() + 20_000; !(await holds());)
       if (Date.now() > late) throw new Error("it did not happen");
   };
 

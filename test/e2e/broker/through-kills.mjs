@@ -67,7 +67,7 @@ const sending = (async () => {
 })();
 const receiving = (async () => {
   const isMissing = () => [...sent].some((body) => !received.has(body));
-  for (const isDone = () => isAllSent && !isMissing(); !isDone(); ) {
+  for (const isDone = () => isAllSent && !isMissing(); !isDone();) {
     for (const message of await consumer.receive(32, 5_000).catch(() => [])) {
       const body = message.body.toString();
       received.set(body, (received.get(body) ?? 0) + 1);

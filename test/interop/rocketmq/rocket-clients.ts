@@ -28,7 +28,7 @@ export class RocketClients {
     this.asked += 1;
     const command = words.join(" ");
     await this.shell.type(`echo '${command}' >&9`);
-    for (const late = performance.now() + 120_000; performance.now() < late; ) {
+    for (const late = performance.now() + 120_000; performance.now() < late;) {
       const { output } = await this.shell.type(`sleep 0.1; sed -n ${this.asked}p answered`);
       if (output === "") continue;
       const { ok, error } = JSON.parse(output) as { ok: T; error?: string };

@@ -65,7 +65,7 @@ describe("interop: RocketMQ's Java producer and consumer with default settings @
 
   it("fail no send and lose nothing in a rolling restart with drainSeconds=35", async () => {
     const failures = await observe(async () => {
-      for (const waiting = new Set(group.brokers); waiting.size > 0; ) {
+      for (const waiting = new Set(group.brokers); waiting.size > 0;) {
         // The worst order: the leader, unless it has been restarted already.
         const leader = await retry("a leader", group.leader);
         const [broker] = waiting.has(leader) ? [leader] : waiting;

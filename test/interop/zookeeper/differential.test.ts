@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { digestIdentity } from "#core/metadata/acl";
 import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { requireJava } from "../support/java.ts";
@@ -51,7 +51,7 @@ describe("interop: our metadata server and Apache ZooKeeper, side by side", func
 
   it(`respond identically to ${sequences} random sequences of requests`, async () => {
     await fc.assert(
-      fc.asyncProperty(turns, async (sequence) => {
+      fc.property(turns, async (sequence) => {
         const found = await difference(sequence);
         if (found !== undefined) throw new Error(`the servers differ:\n${found}`);
       }),

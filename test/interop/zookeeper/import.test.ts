@@ -121,7 +121,7 @@ async function entriesOf(files: ApacheFiles): Promise<object> {
 
 /** Waits until the server has deleted all empty containers. */
 async function settledZnodes(client: PlainClient): Promise<Record<string, string>> {
-  for (let before: object | undefined; ; ) {
+  for (let before: object | undefined; ;) {
     await sleep(10 * sweepMs);
     const now = await readAllZnodes(client);
     if (isDeepStrictEqual(now, before)) return now;

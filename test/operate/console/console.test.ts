@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { dataCell } from "#operate/console/browse/cells";
 import { liveTail } from "#operate/console/browse/live-tail";
 import { pageOf } from "#operate/console/browse/pages";
@@ -74,12 +74,12 @@ describe("the console's gate", () => {
 });
 
 describe("the console's pages", () => {
-  it("reach every item of a list once by the step Next", () => {
-    fc.assert(
+  it("reach every item of a list once by the step Next", async () => {
+    await fc.assert(
       fc.property(fc.nat(260), (length) => {
         const all = Array.from({ length }, (_, at) => at);
         const seen: number[] = [];
-        for (let link = { view: "list", query: {} }; link !== undefined; ) {
+        for (let link = { view: "list", query: {} }; link !== undefined;) {
           const { items, paging } = pageOf(link, all);
           seen.push(...items);
           link = paging.steps.find(({ text }) => text === "Next").link;
@@ -89,13 +89,13 @@ describe("the console's pages", () => {
     );
   });
 
-  it("show any bytes as bounded text without control characters", () => {
+  it("show any bytes as bounded text without control characters", async () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
       // `fc.string({ unit: "binary" })` takes seconds to construct.
       fc.array(fc.nat(0x10ffff)).map((points) => Buffer.from(String.fromCodePoint(...points))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (data) => void expect(dataCell(data).text).to.match(/^[^\p{Cc}\u202e]{0,6200}$/u)),
     );
     expect(dataCell(Buffer.from(`a${"ä".repeat(600)}`)).text).to.equal(`a${"ä".repeat(79)}…`);

@@ -1,6 +1,6 @@
 import { deflateSync } from "node:zlib";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { requests } from "#core/broker/protocol/codes";
 import { backwards } from "#operate/console/browse/backwards";
 import { BrowserClients } from "#operate/console/browse/clients";
@@ -21,8 +21,8 @@ describe("the console's formats", () => {
     ).join("\n");
   };
 
-  it("indent JSON as the standard library does", () => {
-    fc.assert(
+  it("indent JSON as the standard library does", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.jsonValue()), fc.nat(3), (value, indent) => {
         expect(shown(JSON.stringify(value, null, indent))).to.equal(JSON.stringify(value, null, 1));
       }),
@@ -45,7 +45,7 @@ describe("the console's listings", () => {
   it("read every item backwards, in windows of bounded size", async () => {
     const sizes = fc.array(fc.array(fc.oneof(fc.nat(2), fc.nat(90)), { maxLength: 2 }), { size: "large" });
     await fc.assert(
-      fc.asyncProperty(sizes, fc.nat(5), async (all, first) => {
+      fc.property(sizes, fc.nat(5), async (all, first) => {
         let window: number[][] = [];
         const between = (from: number, to: number) => {
           window = all.slice(from, to);
@@ -99,7 +99,7 @@ describe("the console's pages of a topic", () => {
   }
   async function rowsOf(query: object) {
     const rows = [];
-    for (let link = { view: "topic", query: { topic: "orders", ...query } }; link !== undefined; ) {
+    for (let link = { view: "topic", query: { topic: "orders", ...query } }; link !== undefined;) {
       const [table] = (await open(link)).tables;
       rows.push(...table.rows);
       link = table.more;

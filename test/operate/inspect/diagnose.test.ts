@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import pc from "picocolors";
 import { overviewText } from "#cli/status/render";
 import { overviewOf } from "#operate/inspect/diagnose/overview";
@@ -54,9 +54,9 @@ describe("whether members of a group are safe to stop", () => {
     expect(codes(withMissing(25))).to.include("incomplete");
   });
 
-  it("is yes exactly if the leader reports, and a majority of the voters remains and is healthy", () => {
+  it("is yes exactly if the leader reports, and a majority of the voters remains and is healthy", async () => {
     const seen = new Set<boolean>();
-    fc.assert(
+    await fc.assert(
       fc.property(members, (all) => {
         const names = all.flatMap(({ isStopped }, n) => (isStopped ? [`n${n}`] : []));
         fc.pre(names.length > 0);
@@ -118,13 +118,13 @@ describe("whether bookies are safe to stop", () => {
       ? [[]]
       : items.flatMap((item, at) => subsets(items.slice(at + 1), size - 1).map((rest) => [item, ...rest]));
 
-  it("is yes exactly if every entry keeps a copy wherever it was acknowledged, and every writer can continue", () => {
+  it("is yes exactly if every entry keeps a copy wherever it was acknowledged, and every writer can continue", async () => {
     const five = [0, 1, 2, 3, 4].map((n) => bookieOf(n));
     const stopped = fc.subarray(
       five.map(({ name }) => name),
       { minLength: 1, maxLength: 3 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(ledger, { maxLength: 2 }), stopped, (ledgers, names) => {
         const survives = ({ bookies, state, writeQuorumSize, ackQuorumSize }): boolean => {
           const isUp = (bookie: string): boolean => !names.includes(bookie);
@@ -257,8 +257,8 @@ describe("the problems of a cluster", () => {
     expect(overviewOf(snapshot).problems[0].text).to.match(/billing .* orders .* 5 unacknowledged/);
   });
 
-  it("are absent exactly if every member is healthy, and critical if no majority can store entries", () => {
-    fc.assert(
+  it("are absent exactly if every member is healthy, and critical if no majority can store entries", async () => {
+    await fc.assert(
       fc.property(members, (all) => {
         const { health, problems } = overviewOf(snapshotWith(all));
         expect(health === "healthy").to.equal(all.every(({ ailment }) => ailment === undefined));

@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { BrokerAcl } from "#core/broker/access/acl";
 import { addressPattern } from "#core/broker/access/address-pattern";
 import { accessOf, joinGroup, publish, subscribe } from "#core/broker/access/needs";
@@ -47,10 +47,10 @@ describe("access control of brokers", () => {
     body,
   });
 
-  it("accepts a signed request, and refuses it after any field or the body has changed", () => {
+  it("accepts a signed request, and refuses it after any field or the body has changed", async () => {
     const control = controlOf();
     const someFields = fc.dictionary(fc.stringMatching(/^[a-z]{1,5}$/), fc.string(), { minKeys: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(someFields, fc.uint8Array(), fc.nat(), (given, body, pick) => {
         const { fields } = signed("app", given, body);
         const name = Object.keys(fields)[pick % Object.keys(fields).length];

@@ -1,6 +1,6 @@
 import { deflateSync, gunzipSync } from "node:zlib";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { requests } from "#core/broker/protocol/codes";
 import { decompress, loadDecoders } from "#prod/broker/compression";
 import { deliveredMessage } from "#prod/broker/proxy/message-format";
@@ -27,12 +27,12 @@ describe("a compressed body", () => {
   before(() => loadDecoders(Object.values(samples)));
 
   for (const [name, { sysFlag, body }] of Object.entries(samples))
-    it(`from ${name} is decompressed up to a limit, and never in part`, () => {
+    it(`from ${name} is decompressed up to a limit, and never in part`, async () => {
       expect(Buffer.from(decompress({ sysFlag, body }, text.length).plain).toString()).to.equal(text);
       expect(decompress({ sysFlag, body }, text.length - 1)).to.equal(undefined);
       for (let length = 1; length < body.length; length++)
         expect(decompress({ sysFlag, body: body.subarray(0, length) }, text.length)).to.equal(undefined);
-      fc.assert(
+      await fc.assert(
         fc.property(fc.nat(body.length - 1), fc.nat(255), (at, byte) => {
           const result = decompress({ sysFlag, body: body.with(at, byte) }, text.length);
           expect(result?.plain.length ?? 0).to.be.at.most(text.length);

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { deflateSync, gunzipSync, gzipSync } from "node:zlib";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mebibyte } from "#core/base/units";
 import { requests } from "#core/broker/protocol/codes";
 import { toJson } from "#core/broker/state/entries";
@@ -202,8 +202,8 @@ describe("RocketMQ's gRPC proxy", function () {
         ),
       ));
 
-    it("answers random requests with several changes, and works afterwards @slow", () =>
-      survives(fc.sample(mutatedSequences(validCalls), 60).flat()));
+    it("answers random requests with several changes, and works afterwards @slow", async () =>
+      survives((await fc.sample(mutatedSequences(validCalls), { numRuns: 60 })).flat()));
   });
 
   it("delivers only committed transactions that match an SQL filter", async () => {

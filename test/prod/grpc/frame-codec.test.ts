@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { loadSync } from "@grpc/proto-loader";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import { decodeFrames, encodeFrames } from "#prod/grpc/frame-codec";
 
@@ -30,8 +30,8 @@ const frames = fc.array(
 describe("the codec of frame batches", () => {
   const proto = declared();
 
-  it("writes the bytes that the .proto file specifies", () => {
-    fc.assert(
+  it("writes the bytes that the .proto file specifies", async () => {
+    await fc.assert(
       fc.property(frames, (batch) => {
         expect(Buffer.compare(encodeFrames(batch), proto.encode(batch))).to.equal(0);
       }),
@@ -39,8 +39,8 @@ describe("the codec of frame batches", () => {
     );
   });
 
-  it("reads back what it, or any other encoder of the .proto file, wrote", () => {
-    fc.assert(
+  it("reads back what it, or any other encoder of the .proto file, wrote", async () => {
+    await fc.assert(
       fc.property(frames, (batch) => {
         const decoded = decodeFrames(proto.encode(batch));
         expect(decoded.length).to.equal(batch.length);
@@ -54,8 +54,8 @@ describe("the codec of frame batches", () => {
     );
   });
 
-  it("refuses any other bytes with a typed fault", () => {
-    fc.assert(
+  it("refuses any other bytes with a typed fault", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {
           const decoded = decodeFrames(bytes);

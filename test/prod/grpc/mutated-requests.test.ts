@@ -4,7 +4,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { Client, credentials, status } from "@grpc/grpc-js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pino } from "pino";
 import { ProtoReader } from "#core/ledger/protocol/protobuf-bytes";
 import { LogClient } from "#prod/index";
@@ -89,7 +89,7 @@ describe("a log node that receives invalid requests", function () {
       Session: protoFields({ 1: Uint8Array.of(0x51, 0x43, 1, 9, 0, 0, 0, 1) }),
       Check: protoFields({ 1: "" }),
     });
-    const property = fc.asyncProperty(arbitrary, async ({ operation, bytes }) => {
+    const property = fc.property(arbitrary, async ({ operation, bytes }) => {
       const { code, fault } = await call(operation, bytes);
       expect(code, fault).to.not.be.oneOf([status.UNKNOWN, status.UNAVAILABLE]);
     });

@@ -1,10 +1,10 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HostRandom } from "#prod/ports/random";
 
 describe("the production random source", () => {
-  it("returns the same number for the same seed, stream and key, regardless of other draws", () => {
-    fc.assert(
+  it("returns the same number for the same seed, stream and key, regardless of other draws", async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 16, maxLength: 16 }),
         fc.string(),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ReadBuffers } from "#prod/ports/read-buffers";
 
 const [kibibyte, mebibyte] = [1_024, 1_024 * 1_024];
@@ -16,7 +16,7 @@ describe("the buffers of file reads", () => {
       expect(allocated.size).to.equal(2);
     });
 
-  it("return what was read, and never change a result, however reads overlap", () => {
+  it("return what was read, and never change a result, however reads overlap", async () => {
     const read = fc.record({
       length: fc.constantFrom(0, 512, 64 * kibibyte, 64 * kibibyte, mebibyte, mebibyte + 1),
       /** The position of the only non-zero byte, as a fraction of the length. */
@@ -24,7 +24,7 @@ describe("the buffers of file reads", () => {
       isShort: fc.constantFrom(false, false, false, true),
     });
     const rounds = fc.array(fc.array(read, { maxLength: 2 }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(rounds, (all) => {
         const buffers = new ReadBuffers();
         const results = all.flatMap((concurrent) => {

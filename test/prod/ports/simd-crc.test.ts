@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { providedCrcBytesMin } from "#core/base/crc-common";
 import { crc32, provideCrc32 } from "#core/base/crc32";
 import { crc32c, provideCrc32c } from "#core/base/crc32c";
@@ -49,14 +49,14 @@ for (const [name, crc, provide] of [
       expect(wrong).to.deep.equal([]);
     });
 
-    it("equals JavaScript for any view, range and seed, and leaves the input unchanged", () => {
+    it("equals JavaScript for any view, range and seed, and leaves the input unchanged", async () => {
       const cases = fc.record({
         contents: fc.integer(),
         length: fc.oneof(fc.nat(2_000), fc.nat(4 * pieceBytes)),
         margins: fc.tuple(fc.nat(20), fc.nat(20), fc.nat(20)),
         seed: fc.integer({ min: 0, max: 0xffff_ffff }),
       });
-      fc.assert(
+      await fc.assert(
         fc.property(cases, ({ contents, length, margins: [offset, start, rest], seed }) => {
           const bytes = noise(offset + start + length + rest, contents).subarray(offset);
           const expected = [crc(bytes, start, start + length, seed), crc(bytes)];

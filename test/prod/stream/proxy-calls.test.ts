@@ -1,6 +1,6 @@
 import { Client, credentials, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ProxyOutcome, ProxyWrite } from "#core/stream/proxy-protocol";
 import { WriteProxy } from "#core/stream/write-proxy";
 import { Turns } from "#prod/base/turn";
@@ -72,7 +72,7 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
     const record = protoFields({ 1: 1n, 2: 0n, 3: "mutated", 4: "data", 5: 5n });
     const request = protoFields({ 1: Buffer.concat(record.map(({ valid }) => valid)) });
     const { arbitrary, examples } = mutations({ record, request });
-    const property = fc.asyncProperty(arbitrary, async ({ operation, bytes }) => {
+    const property = fc.property(arbitrary, async ({ operation, bytes }) => {
       const { code, messages } = await rawCall(client, path, [
         operation === "record" ? protoField(1, bytes) : bytes,
       ]);

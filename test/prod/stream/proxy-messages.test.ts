@@ -2,7 +2,7 @@ import * as path from "node:path";
 import type { MethodDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { StreamFault } from "#core/stream/fault";
 import type { ProxyOutcome } from "#core/stream/proxy-protocol";
 import { decodeResults, decodeWrites, encodeResults, encodeWrites } from "#prod/stream/proxy-messages";
@@ -41,8 +41,8 @@ const outcome: fc.Arbitrary<ProxyOutcome> = fc.oneof(
 );
 
 describe("messages of write proxies", () => {
-  it("match streams.proto in both directions", () => {
-    fc.assert(
+  it("match streams.proto in both directions", async () => {
+    await fc.assert(
       fc.property(fc.array(write), fc.array(fc.record({ id: number, outcome })), (writes, answers) => {
         const request = Write.requestDeserialize(encodeWrites(writes)) as { records: { txid?: string }[] };
         expect(request.records.map(({ txid }) => txid)).to.deep.equal(
@@ -56,8 +56,8 @@ describe("messages of write proxies", () => {
     );
   });
 
-  it("fail to decode with a typed error when truncated or malformed", () => {
-    fc.assert(
+  it("fail to decode with a typed error when truncated or malformed", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         for (const decode of [decodeWrites, decodeResults])
           try {

@@ -1,13 +1,13 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { dlsnText, encodeDlsn } from "#core/stream/dlsn";
 import { StreamFault } from "#core/stream/fault";
 import { formatDlsn, parseDlsn } from "#prod/stream/stream-input";
 
 describe("a stream position as text", () => {
-  it("is parsed back from our form and from both of DistributedLog's", () => {
+  it("is parsed back from our form and from both of DistributedLog's", async () => {
     const part = fc.maxSafeNat();
-    fc.assert(
+    await fc.assert(
       fc.property(part, part, part, (segment, entryId, slot) => {
         const dlsn = { segment, entryId, slot };
         for (const text of [formatDlsn(dlsn), `${formatDlsn(dlsn)}\r\n`, dlsnText(dlsn), encodeDlsn(dlsn)])

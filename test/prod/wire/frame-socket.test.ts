@@ -1,6 +1,6 @@
 import { Writable } from "node:stream";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { frameBytesMax } from "#core/io/network";
 import { FrameParser, IncomingBudget, SocketDuplex } from "#prod/wire/frame-socket";
 import { type OutgoingFrame, outgoing } from "#prod/wire/frame-stream";
@@ -55,7 +55,7 @@ const frames = fc.array(
 describe("frames on a socket", () => {
   it("arrive unchanged, however the bytes are split", async () => {
     await fc.assert(
-      fc.asyncProperty(frames, fc.array(fc.integer({ min: 1, max: 9_000 })), async (batch, cuts) => {
+      fc.property(frames, fc.array(fc.integer({ min: 1, max: 9_000 })), async (batch, cuts) => {
         const bytes = await written(batch, "end");
         const taken: Uint8Array[] = [];
         const parser = new FrameParser((frame) => taken.push(frame));

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogError } from "#core/base/errors";
 import type { Service } from "#core/io/network";
 import {
@@ -45,8 +45,8 @@ describe("the greeting", () => {
     expect(encodeGreetingResponse("refused", "x".repeat(9_999)).length).to.equal(8 + 4_096);
   });
 
-  it("any other bytes are rejected as a response, with a typed error", () => {
-    fc.assert(
+  it("any other bytes are rejected as a response, with a typed error", async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 64 }),

@@ -33,7 +33,7 @@ describe("a socket pipe", () => {
       stream.accept({
         frame(frame) {
           numbers.push(frame[7]);
-          for (const until = hostMicros() + timeSlice; hostMicros() <= until; );
+          for (const until = hostMicros() + timeSlice; hostMicros() <= until;);
           onFrame(stream, numbers.length);
         },
         ended() {

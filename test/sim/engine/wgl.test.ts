@@ -12,10 +12,10 @@ import { linearizable, type TimedCall } from "#sim/engine/linearizability/wgl";
 const register = registerModel("nil");
 
 describe("the search for a linearization", () => {
-  it("agrees with trying all orders on random small histories of a register", () => {
+  it("agrees with trying all orders on random small histories of a register", async () => {
     const drawn = fc.tuple(fc.nat(2), fc.nat(2), fc.nat(9), fc.nat(5));
     let refused = 0;
-    void fc.assert(
+    await fc.assert(
       fc.property(fc.array(drawn, { minLength: 1, maxLength: 6 }), (list) => {
         const calls = list.map(([kind, number, at, length]): TimedCall<RegisterCall> => {
           const value = number === 0 ? "nil" : String(number);
@@ -75,10 +75,10 @@ describe("the search for a linearization", () => {
     expect(linearizable(keyValueModel, reported)).to.deep.equal({ holds: false, part: call.key });
   });
 
-  it("agrees with trying all orders when some calls never return", () => {
+  it("agrees with trying all orders when some calls never return", async () => {
     const drawn = fc.tuple(fc.boolean(), fc.nat(2), fc.nat(9), fc.option(fc.nat(5), { freq: 3 }));
     let rejected = 0;
-    void fc.assert(
+    await fc.assert(
       fc.property(fc.array(drawn, { minLength: 1, maxLength: 6 }), (list) => {
         const calls = list.map(([writes, number, at, length]): TimedCall<RegisterCall> => {
           const value = number === 0 ? "nil" : String(number);

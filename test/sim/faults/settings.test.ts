@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseOverrides } from "#sim/faults/overrides";
 import {
   calmSettings,
@@ -14,8 +14,8 @@ import {
 import { SeededRandom } from "#sim/world/random";
 
 describe("fault settings", () => {
-  it("print every value in a form that parses back", () => {
-    fc.assert(
+  it("print every value in a form that parses back", async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...knobPaths), fc.nat(), (path, draw) => {
         const { unit, max } = knobs[path];
         const value = unit === "probability" ? (draw % 10_001) / 10_000 : draw % (max + 1);

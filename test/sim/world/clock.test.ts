@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { calmSettings } from "#sim/faults/settings";
 import { SimClock } from "#sim/world/clock";
 import { callEvent, eventKinds, turnInput } from "#sim/world/scheduler";
@@ -14,9 +14,9 @@ function clockWith(driftPpm: number) {
 }
 
 describe("simulated clock", () => {
-  it("fires timers in the order of (deadline, arming) and never early, however the clock drifts", () => {
+  it("fires timers in the order of (deadline, arming) and never early, however the clock drifts", async () => {
     const timers = fc.array(fc.integer({ min: 1_000, max: 20_000 }), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(timers, fc.integer({ min: -100_000, max: 100_000 }), (deadlines, driftPpm) => {
         const { world, clock } = clockWith(driftPpm);
         const fired: [number, number][] = [];

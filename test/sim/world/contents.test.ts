@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Chunks, chunkBytes } from "#sim/world/chunks";
 import { Contents, type Packable } from "#sim/world/contents";
 import { RandomStream } from "#sim/world/random";
@@ -25,14 +25,14 @@ function passTime(contents: Contents): void {
 }
 
 describe("sim: contents", () => {
-  it("returns any range of what was stored @slow", () => {
+  it("returns any range of what was stored @slow", async () => {
     const part = fc.oneof(
       fc.uint8Array({ minLength: 1, maxLength: 3_000 }),
       fc.integer({ min: 1, max: 20_000 }).map((length) => new Uint8Array(length)),
       fc.integer({ min: 1, max: 20_000 }).map((length) => noise(length, length)),
     );
     const parts = fc.array(part, { minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         parts,
         fc.array(fc.nat(60_000), { maxLength: 3 }),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Disk, DiskFile } from "#core/io/disk";
 import { calmSettings, type FaultSettings } from "#sim/faults/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
@@ -65,7 +65,7 @@ const sector = 512;
 const filled = (value: number, count: number): Uint8Array => new Uint8Array(count * sector).fill(value);
 
 describe("simulated disk", () => {
-  it("after a power loss holds in each sector, independently, the synced value or a later one", () => {
+  it("after a power loss holds in each sector, independently, the synced value or a later one", async () => {
     const step = fc.oneof(
       {
         weight: 4,
@@ -78,7 +78,7 @@ describe("simulated disk", () => {
       { weight: 1, arbitrary: fc.record({ kind: fc.constant("sync" as const) }) },
       { weight: 2, arbitrary: fc.record({ kind: fc.constant("pass" as const), micros: fc.nat(3_000) }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.array(step, { maxLength: 40 }), (seed, steps) => {
         const bench = new Bench(seed);
         const file = bench.create("a");

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EventHeap } from "#sim/world/event-heap";
 
 interface Waiting {
@@ -18,8 +18,8 @@ const steps = fc.array(
 );
 
 describe("event heap", () => {
-  it("returns values by time, then by sequence number, and never a cancelled one", () => {
-    fc.assert(
+  it("returns values by time, then by sequence number, and never a cancelled one", async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const heap = new EventHeap<Waiting>();
         let model: Waiting[] = [];

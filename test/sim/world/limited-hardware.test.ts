@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { millisecond, second } from "#core/base/units";
 import type { Connection, Service } from "#core/io/network";
 import { calmSettings, type FaultSettings } from "#sim/faults/settings";
@@ -68,9 +68,9 @@ describe("the link of a host", () => {
     ]);
   });
 
-  it("keeps the order of each connection, and is never idle while a frame waits", () => {
+  it("keeps the order of each connection, and is never idle while a frame waits", async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 2_000 }), { minLength: 1, maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, sizes, (first, other) => {
         const { connect, run } = hosts(slow);
         const connections = [connect(0, 1), connect(0, 2)];

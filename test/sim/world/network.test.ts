@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { CloseReason, Connection, Service } from "#core/io/network";
 import { calmSettings, type FaultSettings } from "#sim/faults/settings";
 import { World } from "#sim/world/world";
@@ -85,9 +85,9 @@ class Wire {
 const second = 1_000_000;
 
 describe("simulated network", () => {
-  it("delivers a stream once and in order despite partitions, clogs, stalls and late frames, or breaks it", () => {
+  it("delivers a stream once and in order despite partitions, clogs, stalls and late frames, or breaks it", async () => {
     const action = fc.constantFrom("send", "send", "send", "cut", "heal", "clog", "pass", "pass");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.array(action, { maxLength: 120 }), (seed, actions) => {
         const wire = new Wire(
           { "network.slow": 0.3, "network.stall": 0.1, "network.stallMax": 20_000 },

@@ -1,10 +1,10 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProcessRandom, SeededRandom } from "#sim/world/random";
 
 describe("seeded random", () => {
-  it("returns the same number for the same (seed, stream, key), regardless of earlier draws", () => {
-    fc.assert(
+  it("returns the same number for the same (seed, stream, key), regardless of earlier draws", async () => {
+    await fc.assert(
       fc.property(
         fc.nat(),
         fc.string(),

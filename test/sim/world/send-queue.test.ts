@@ -1,15 +1,15 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SendQueue } from "#sim/world/send-queue";
 import { Hold } from "#sim/world/steps";
 
 describe("a connection whose messages are held", () => {
-  it("sends them in order up to the first lost one, in whatever order they are released", () => {
+  it("sends them in order up to the first lost one, in whatever order they are released", async () => {
     const message = fc.record({
       fate: fc.constantFrom("sent", "held", "held", "lost"),
       releasedAt: fc.nat(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(message), (messages) => {
         const sent = [];
         let isBroken = false;

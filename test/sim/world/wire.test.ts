@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { getU32, putU32 } from "#core/base/bytes";
 import type { Address } from "#core/io/network";
 import type { WireProtocol } from "#core/io/wire";
@@ -110,10 +110,10 @@ const actions = fc.array(
 );
 
 describe("simulated foreign protocols", () => {
-  it("answer every frame once and in order despite partitions, clogs, stalls and pauses, or break", () => {
+  it("answer every frame once and in order despite partitions, clogs, stalls and pauses, or break", async () => {
     let whole = 0;
     let broken = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), actions, (seed, list) => {
         const { answers, closes, sent, held } = simulate(seed, list);
         expect(answers).to.deep.equal(Array.from({ length: answers.length }, (_, i) => i));
@@ -137,8 +137,9 @@ describe("simulated foreign protocols", () => {
     expect(broken).to.be.greaterThan(0);
   });
 
-  it("repeat a run from its seed, event by event", () => {
-    const [list] = fc.sample(fc.array(fc.constantFrom("send", "pass"), { minLength: 60 }), 1) as [string[]];
+  it("repeat a run from its seed, event by event", async () => {
+    const steps = fc.array(fc.constantFrom("send", "pass"), { minLength: 60 });
+    const [list] = await fc.sample(steps, { numRuns: 1 });
     expect(simulate(7, list)).to.deep.equal(simulate(7, list));
     expect(simulate(8, list).hash).to.not.equal(simulate(7, list).hash);
   });

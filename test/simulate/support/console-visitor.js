@@ -58,7 +58,7 @@ export default async function run(sim) {
   await client.truncate("orders", positions[1]);
   await sim.sleep(5_000);
   const listed = [];
-  for (let query = { name: "orders", show: "records" }; query !== undefined; ) {
+  for (let query = { name: "orders", show: "records" }; query !== undefined;) {
     const [{ rows, more }] = (await streamPage(visit(query))).tables;
     listed.push(...rows.map((row) => `${row[0].split(":")[0]} ${row.at(-1).text}`));
     query = more?.query;

@@ -99,7 +99,7 @@ export function* crashScript(
     }
     let next = 0;
     let before = "";
-    for (let calls = 0; ; ) {
+    for (let calls = 0; ;) {
       const crash = new Crash({ script, order: order.name, calls, log, settings, tally, seen });
       const now = `${changes(log.disk)} ${crash.promise}`;
       if (now !== before) yield* crash.run();

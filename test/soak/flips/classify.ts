@@ -79,7 +79,7 @@ function readRun(
   entries: readonly Entry[],
   run: { readonly first: number; readonly last: number },
 ): void {
-  for (let index = run.first; index <= run.last; ) {
+  for (let index = run.first; index <= run.last;) {
     const got = log.read(index, segmentBytes, run.last).entries;
     if (got.length === 0) fail(`the read at ${index} returned nothing`);
     expectSame(got, entries.slice(index, index + got.length));

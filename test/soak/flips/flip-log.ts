@@ -142,7 +142,7 @@ function regionsOf(content: Uint8Array, number: number): Region[] {
     lastFrame = at;
     all.fill("batch header", at, at + batchHeaderBytes);
     const stop = at + batchHeaderBytes + header.payloadBytes;
-    for (let record = at + batchHeaderBytes; record < stop; ) {
+    for (let record = at + batchHeaderBytes; record < stop;) {
       const size = getU32(content, record + 4);
       all.fill("record header", record, record + recordHeaderBytes);
       all.fill("body", record + recordHeaderBytes, record + size);

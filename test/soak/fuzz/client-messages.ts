@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { groupId, nodeId } from "#core/base/brand";
 import { type FaultCode, faultCodes, type Retry } from "#core/base/errors";
 import type { ClientRequest, ClientResponse, NodeStatus } from "#core/commitlog/protocol";

@@ -1,4 +1,4 @@
-import type fc from "fast-check";
+import type * as fc from "fast-check";
 import type { FaultCode } from "#core/base/errors";
 
 /** A fuzz target. */

@@ -1,7 +1,7 @@
 import { collectGarbage } from "#bench/support/garbage";
 import { LogError } from "#core/base/errors";
 import { allocationBytesBase, allocationTimesInput, type Decoder, inputMsMax } from "./decoder.ts";
-import { Inputs } from "./inputs.ts";
+import type { Inputs } from "./inputs.ts";
 
 /** An input that the decoder mishandled. */
 export interface FuzzFailure {
@@ -51,11 +51,11 @@ export function newTally(decoder: string): FuzzTally {
 
 /** Feeds a decoder the inputs from number `from` up to `to`. Yields after each. */
 export function* feed(
-  decoder: Decoder,
-  { seed, from, to }: { readonly seed: number; readonly from: number; readonly to: number },
+  inputs: Inputs,
+  { from, to }: { readonly from: number; readonly to: number },
   tally: FuzzTally,
 ): Generator<number> {
-  const inputs = new Inputs(decoder, seed);
+  const { decoder, seed } = inputs;
   for (let n = from; n < to && tally.failures.length < failuresMax; n++) {
     const input = inputs.at(n);
     tally.inputs += 1;

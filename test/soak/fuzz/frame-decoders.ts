@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { type FaultCode, faultCodes, LogError } from "#core/base/errors";
 import { decodeRequest, encodeRequest } from "#core/commitlog/request-codec";

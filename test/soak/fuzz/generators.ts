@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type GroupId, groupId, type NodeId, nodeId } from "#core/base/brand";
 import { type Entry, emptyLogEnd, encodeEntries, type LogEnd } from "#core/base/entry";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "#core/base/bytes";
 import { crc32c } from "#core/base/crc32c";
 import { Xorshift } from "../crash/choices.ts";
@@ -30,14 +30,21 @@ const extremes: readonly number[] = [
 
 /** The inputs for one decoder and seed. Each input is determined by its number. */
 export class Inputs {
-  private readonly decoder: Decoder;
+  readonly decoder: Decoder;
+  readonly seed: number;
   private readonly key: number;
   private readonly pool: readonly Uint8Array[];
 
-  constructor(decoder: Decoder, seed: number) {
+  private constructor(decoder: Decoder, seed: number, key: number, pool: readonly Uint8Array[]) {
     this.decoder = decoder;
-    this.key = crc32c(new TextEncoder().encode(`${decoder.name} ${seed}`)) | 0;
-    this.pool = fc.sample(decoder.valid, { numRuns: poolSize, seed: this.key });
+    this.seed = seed;
+    this.key = key;
+    this.pool = pool;
+  }
+
+  static async of(decoder: Decoder, seed: number): Promise<Inputs> {
+    const key = crc32c(new TextEncoder().encode(`${decoder.name} ${seed}`)) | 0;
+    return new Inputs(decoder, seed, key, await fc.sample(decoder.valid, { numRuns: poolSize, seed: key }));
   }
 
   at(n: number): Uint8Array {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter, getU32, getU64, putU32, putU64 } from "#core/base/bytes";
 import { crc32c, crcOf, crcStart, crcUpdate, crcUpdateU32 } from "#core/base/crc32c";
 import { decodeEntry, type LogEnd, recordHeaderBytes } from "#core/base/entry";

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { checkedPeers } from "#prod/base/peer-list";
 import { loadConfig } from "#prod/log/config";
 import { configKeys } from "#prod/log/config-keys";

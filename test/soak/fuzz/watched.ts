@@ -31,29 +31,31 @@ export async function feedWatched(
   });
   try {
     let seen = order.from;
-    for (let seenAt = performance.now(); result === undefined; ) {
+    for (let seenAt = performance.now(); result === undefined;) {
       await new Promise((resolve) => setTimeout(resolve, pollMs));
       const now = Atomics.load(done, 0);
       if (now !== seen) [seen, seenAt] = [now, performance.now()];
       progress.step(now - order.from);
       await progress.yieldToEventLoop();
-      if (performance.now() - seenAt > hangMs) return broken(decoder, order, seen, "hangs");
+      if (performance.now() - seenAt > hangMs) return await broken(decoder, order, seen, "hangs");
     }
-    if (result instanceof Error) return broken(decoder, order, seen, `ended its thread: ${result.message}`);
+    if (result instanceof Error)
+      return await broken(decoder, order, seen, `ended its thread: ${result.message}`);
     return result;
   } finally {
     await worker.terminate();
   }
 }
 
-function broken(
+async function broken(
   decoder: Decoder,
   { seed, from }: { seed: number; from: number },
   input: number,
   what: string,
-): FuzzTally {
+): Promise<FuzzTally> {
+  const inputs = await Inputs.of(decoder, seed);
   const tally = newTally(decoder.name);
   tally.inputs = input - from;
-  tally.failures.push(failureOf(decoder, { seed, input }, new Inputs(decoder, seed).at(input), what));
+  tally.failures.push(failureOf(decoder, { seed, input }, inputs.at(input), what));
   return tally;
 }

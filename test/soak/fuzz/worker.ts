@@ -1,6 +1,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { allDecoders } from "./decoders.ts";
 import { feed, newTally } from "./feed.ts";
+import { Inputs } from "./inputs.ts";
 
 /** The parameters of the worker thread. */
 export interface FuzzJob {
@@ -19,5 +20,6 @@ const order = workerData as FuzzJob;
 const decoder = allDecoders(order.folder).find(({ name }) => name === order.decoder);
 if (decoder === undefined) throw new Error(`no decoder ${order.decoder}`);
 const tally = newTally(decoder.name);
-for (const next of feed(decoder, order, tally)) Atomics.store(order.done, 0, next);
+const inputs = await Inputs.of(decoder, order.seed);
+for (const next of feed(inputs, order, tally)) Atomics.store(order.done, 0, next);
 parentPort?.postMessage(tally);

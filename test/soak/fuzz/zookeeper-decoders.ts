@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ApacheModel, modelRequest } from "#bench/metadata/apache-model";
 import { ByteWriter, concatBytes, getU32, putU32 } from "#core/base/bytes";
 import { adler32 } from "#core/metadata/import/adler32";

@@ -161,7 +161,7 @@ export class DiskFullRun {
 /** The code of an error and of what caused it. */
 function codesOf(error: unknown): string {
   const codes: string[] = [];
-  for (let at = error as { code?: string; cause?: unknown } | undefined; at !== undefined; ) {
+  for (let at = error as { code?: string; cause?: unknown } | undefined; at !== undefined;) {
     if (at.code !== undefined) codes.push(at.code);
     at = at.cause as typeof at;
   }

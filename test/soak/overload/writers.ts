@@ -105,7 +105,7 @@ const topic: Open = async ({ ports: [port = 0] }, name, { timeoutMs }) => {
     // Apache's producers time out after 3 s.
     write: (data) => client.send(name, data, timeoutMs === undefined ? 120_000 : 3_000),
     async *read() {
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         const { code, remark, body = Buffer.alloc(0), extFields } = await client.pull(name, offset);
         if (code === responseCodes.pullNotFound) return;
         if (code !== responseCodes.success) throw new Error(`a pull failed with ${code} ${remark}`);

@@ -103,8 +103,8 @@ describe("a mutant's trial", () => {
     expect(trial.detection).to.equal(undefined);
   });
 
-  it("finds the same detection after the same number of runs, for any worker count and completion order", () => {
-    void fc.assert(
+  it("finds the same detection after the same number of runs, for any worker count and completion order", async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(fc.nat(39), { maxLength: 4 }),
         fc.array(fc.nat(), { minLength: 200, maxLength: 200 }),

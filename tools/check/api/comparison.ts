@@ -2,7 +2,7 @@
  * Compares a released type with the current one. Assignability alone would miss a removed optional member and a
  * narrowed parameter of a method, and would reject a new error code.
  */
-import type { ModifiersBase, ParameterDeclaration } from "typescript/unstable/ast";
+import type { ModifiersBase, ParameterDeclaration } from "typescript/ast";
 import {
   type Checker,
   ModifierFlags,
@@ -12,7 +12,7 @@ import {
   type Type,
   TypeFlags,
   type Symbol as TypeSymbol,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 
 /** Programs supply an input, so it may only widen. They receive an output, so it may only narrow. */
 export type Direction = "input" | "output";

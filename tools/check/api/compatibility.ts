@@ -1,6 +1,7 @@
 /** Checks a report of the API against the reports of releases, with the compiler's type checker. */
 import * as path from "node:path";
-import type { ExportSpecifier, InterfaceDeclaration } from "typescript/unstable/ast";
+import type { ExportSpecifier, InterfaceDeclaration } from "typescript/ast";
+import { createFileSystemLayer } from "typescript/fs";
 import {
   API,
   type Checker,
@@ -8,7 +9,7 @@ import {
   SymbolFlags,
   type Type,
   type Symbol as TypeSymbol,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 import { Comparison } from "./comparison.ts";
 
 const compilerOptions = { strict: true, module: "nodenext", lib: ["esnext"], types: ["node"], noEmit: true };
@@ -33,14 +34,11 @@ export function findBreaks(
   const files = new Map(reports.map(([version, text]) => [fileOf(`${version}.d.ts`), text]));
   const config = fileOf("tsconfig.json");
   files.set(config, JSON.stringify({ compilerOptions, files: [...files.keys()] }));
-  // For undefined, the compiler reads the real file.
-  const fs = {
-    readFile: (file: string) => files.get(file),
-    fileExists: (file: string) => files.has(file) || undefined,
-  };
-  const api = new API({ cwd: root, fs });
+  const api = new API({ cwd: root });
   try {
-    const project = api.updateSnapshot({ openProjects: [config] }).getProject(config) as Project;
+    const fileSystem = createFileSystemLayer([...files]);
+    const snapshot = api.createSnapshot({ openProjects: [config], fileSystem });
+    const project = snapshot.getConfiguredProject(config) as Project;
     const nows = exportsOf(project, fileOf("current.d.ts"));
     return new Map(
       [...released.keys()].map((version) => [

@@ -105,7 +105,7 @@ function addExports(module: Module, { specifiers, source, exportKind }: t.Export
   for (const item of specifiers) {
     if (item.type !== "ExportSpecifier") throw unsupported(module, item);
     const isType = exportKind === "type" || item.exportKind === "type";
-    const target = { name: item.local.name, isType, ...(source && { from: source.value }) };
+    const target = { name: nameOf(item.local), isType, ...(source && { from: source.value }) };
     module.exports.set(nameOf(item.exported), target);
   }
 }

@@ -148,8 +148,8 @@ class Collector {
       const parameters = new Set<string>();
       walk(node, (child) => {
         if (child.type !== "TSTypeParameter") return true;
-        parameters.add(child.name);
-        edits.push(parameterAt(declaration.module.text.indexOf(child.name, child.start ?? 0), child.name));
+        parameters.add(child.name.name);
+        edits.push(parameterAt(child.name.start ?? 0, child.name.name));
         return true;
       });
       walk(node, (child) => {
@@ -191,7 +191,7 @@ class Collector {
   /** For `import("./file.ts").Name`. */
   private referInline(module: Module, node: t.TSImportType): Edit[] {
     if (node.qualifier?.type !== "Identifier") return [];
-    const target = this.modules.imported(module, { from: node.argument.value, name: node.qualifier.name });
+    const target = this.modules.imported(module, { from: node.source.value, name: node.qualifier.name });
     if ("from" in target) return [];
     this.reach(target);
     return [{ start: node.start ?? 0, end: node.qualifier.end ?? 0, text: target }];
@@ -215,7 +215,7 @@ class Collector {
     if (edits === undefined) {
       const { typeParameters } = (statements[0] as { node: t.ClassDeclaration }).node;
       const list = (typeParameters as t.TSTypeParameterDeclaration | undefined)?.params ?? [];
-      const parameters = list.map((parameter) => `${parameter.name} = unknown`).join(", ");
+      const parameters = list.map((parameter) => `${parameter.name.name} = unknown`).join(", ");
       const code = `declare class ${name}${parameters && `<${parameters}>`} {}`;
       return { ...about, code, commentedCode: code, references: [], isInternal: true };
     }
@@ -254,7 +254,7 @@ function print(source: string, node: t.Node, edits: readonly Edit[], naming: Nam
 function referenceIn(node: t.Node): t.Identifier | undefined {
   let name: t.Node | null | undefined;
   if (node.type === "TSTypeReference") name = node.typeName;
-  else if (node.type === "TSExpressionWithTypeArguments") name = node.expression;
+  else if (node.type === "TSInterfaceHeritage" || node.type === "TSClassImplements") name = node.expression;
   else if (node.type === "TSTypeQuery") name = node.exprName;
   else if (node.type === "ClassDeclaration") name = node.superClass;
   else if ("id" in node) name = node.id;

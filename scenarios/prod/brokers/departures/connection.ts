@@ -29,7 +29,7 @@ export class ProxyConnection {
     prefix.writeUInt32BE(message.length, 1);
     stream.end(Buffer.concat([prefix, message]));
     const responses: Response[] = [];
-    for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0; ) {
+    for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0;) {
       const end = prefixBytes + rest.readUInt32BE(1);
       responses.push(definition.responseDeserialize(rest.subarray(prefixBytes, end)));
       rest = rest.subarray(end);

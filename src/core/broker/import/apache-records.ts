@@ -43,7 +43,7 @@ function recordsIn(
   find: (used: number) => Found,
 ): LegacyRecords {
   const messages: Uint8Array[] = [];
-  for (let used = 0; ; ) {
+  for (let used = 0; ;) {
     const found = find(used);
     if (found === "unknown") return { messages, used };
     if (typeof found === "string") return { messages, used, end: found };

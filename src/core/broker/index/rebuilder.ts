@@ -105,7 +105,7 @@ export class IndexRebuilder {
     const builder = state.index.builderFrom(Math.max(from, base + start + 1));
     replica.records = builder;
     try {
-      for (let next = start + 1; base + next <= to && state.expired <= to; ) {
+      for (let next = start + 1; base + next <= to && state.expired <= to;) {
         yield* this.keepPace();
         const { commands, last } = yield* this.history.read(next, to - base);
         for (const command of commands) replica.apply(command);

@@ -68,11 +68,11 @@ export class RunBuilder {
   private addKeys(topic: TopicId, { commitLogOffset, storedAt }: QueueEntry, message: Uint8Array): void {
     const { from: first, to: last } = propertiesRangeOf(message);
     for (let start = first, end = 0; start < last; start = end + 1) {
-      for (end = start; end < last && message[end] !== propertyEnd; ) end++;
+      for (end = start; end < last && message[end] !== propertyEnd;) end++;
       const isList = startsWith(message, start, keysPrefix);
       if (!isList && !startsWith(message, start, idPrefix)) continue;
       for (let from = start + (isList ? keysPrefix : idPrefix).length, to = end; from < end; from = to + 1) {
-        if (isList) for (to = from; to < end && message[to] !== space; ) to++;
+        if (isList) for (to = from; to < end && message[to] !== space;) to++;
         if (to > from)
           this.buffer.add(keyTable, [keyHashOf(topic, message, from, to), -commitLogOffset, storedAt]);
       }

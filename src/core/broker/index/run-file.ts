@@ -111,7 +111,7 @@ export class RunFile implements Run {
   *seek({ number: table, width }: Layout, { isBelow }: KeyRange): Task<Cursor> {
     const { first, root } = this.footer.tables[table] as TablePages;
     if (root < first) return { records: noRecords, at: 0, end: 0 };
-    for (let number = root; ; ) {
+    for (let number = root; ;) {
       const page = this.options.cache.get(this.cacheKey + number) ?? (yield* this.load(number));
       const isLeaf = page[pageFields.level] === 0;
       const size = isLeaf ? width : width + 1;

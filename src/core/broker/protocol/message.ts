@@ -235,7 +235,7 @@ export function decodeMessage(message: Uint8Array): StoredMessage {
 /** Decodes consecutive messages, as in the response to a pull. @throws LogError malformed-frame */
 export function decodeMessages(bytes: Uint8Array): readonly StoredMessage[] {
   const messages: StoredMessage[] = [];
-  for (let from = 0; from < bytes.length; ) {
+  for (let from = 0; from < bytes.length;) {
     const size = getU32(bytes, from);
     if (size < messageBytesMin) throw new LogError("malformed-frame", `invalid message size: ${size} bytes`);
     messages.push(decodeMessage(bytes.subarray(from, from + size)));

@@ -18,7 +18,7 @@ export function* expireMessages(context: BrokerContext, carrier: Carrier): Task<
   if (log.isLegacy(state.expired) && !carrier.mayDeleteLegacy(before)) return;
   if (state.format === 1) return void (yield* log.commit([expireEntry(before)]));
   // A queue that gets a message while it is trimmed to nothing needs another pass.
-  for (let trimmed = 1; trimmed !== 0; ) {
+  for (let trimmed = 1; trimmed !== 0;) {
     trimmed = yield* trimQueues(context, before);
     if (trimmed < 0) return;
   }

@@ -92,7 +92,7 @@ export class OwedMessages {
     const { transactions, deliveries } = this.context.state;
     yield* Array.from(transactions.pending.keys(), Number);
     for (const { group, topic } of [...deliveries.subscriptions()])
-      for (let place = { queue: 0, offset: 0 }; ; ) {
+      for (let place = { queue: 0, offset: 0 }; ;) {
         const { queue, offset } = deliveries.of(group, topic)?.open.first(place) ?? {};
         if (queue === undefined || offset === undefined) break;
         this.isQueueDone = false;

@@ -141,7 +141,7 @@ export class Ledgers {
     const flaw = flawOf(options);
     if (flaw !== undefined) throw new LedgerFault("bad-arguments", flaw);
     const context = yield* this.begin();
-    for (let collisions = 0; ; ) {
+    for (let collisions = 0; ;) {
       try {
         const writer = yield* this.tryCreate(context, options);
         if (writer !== undefined) return writer;

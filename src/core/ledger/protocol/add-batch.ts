@@ -83,7 +83,7 @@ export function encodeBatchBody(adds: readonly OutgoingAdd[]): Uint8Array[] {
 /** Joins the entries that are adjacent in the writer's buffer, because a socket copies small pieces. */
 function entryRanges(adds: readonly OutgoingAdd[]): Uint8Array[] {
   const ranges: Uint8Array[] = [];
-  for (let n = 0; n < adds.length; ) {
+  for (let n = 0; n < adds.length;) {
     const { buffer, byteOffset: start } = (adds[n] as OutgoingAdd).body;
     let end = start;
     for (let body = adds[n]?.body; body?.byteOffset === end && body.buffer === buffer; body = adds[++n]?.body)

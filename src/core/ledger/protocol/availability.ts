@@ -26,7 +26,7 @@ const periodMax = 0x7fff_ffff;
 /** @param entryIds ascending, without duplicates. */
 export function encodeAvailability(entryIds: readonly number[]): Uint8Array {
   const groups: Group[] = [];
-  for (let at = 0; at < entryIds.length; ) {
+  for (let at = 0; at < entryIds.length;) {
     const first = entryIds[at] as number;
     let size = 1;
     while (entryIds[at + size] === first + size) size += 1;

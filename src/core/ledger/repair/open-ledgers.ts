@@ -54,7 +54,7 @@ export class OpenLedgers {
    */
   private *hasSpare({ ensembleSize }: LedgerMetadata): Task<boolean> {
     const tried = new Set<string>();
-    for (let responding = 0; responding < ensembleSize; ) {
+    for (let responding = 0; responding < ensembleSize;) {
       let candidates: readonly string[];
       try {
         candidates = yield* this.context.bookies.pick(ensembleSize - responding, tried, []);

@@ -9,7 +9,7 @@ const runBytes = 3_800;
 export function adler32(bytes: Uint8Array, start = 0, end: number = bytes.length, seed = 1): number {
   let low = seed & 0xffff;
   let high = seed >>> 16;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     for (const stop = Math.min(at + runBytes, end); at < stop; at++) {
       low += bytes[at] as number;
       high += low;

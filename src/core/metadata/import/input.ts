@@ -38,7 +38,7 @@ export class Input {
 
   private *fill(bytes: number): Parser<void> {
     const pieces = [this.buffer.subarray(this.at)];
-    for (let buffered = this.buffer.length - this.at; buffered < bytes; ) {
+    for (let buffered = this.buffer.length - this.at; buffered < bytes;) {
       const piece = yield;
       if (piece === undefined) break;
       pieces.push(piece);

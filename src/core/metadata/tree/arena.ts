@@ -80,7 +80,7 @@ export class Arena {
   }
 
   private evacuate({ number, bytes, used }: Block): void {
-    for (let at = 0; at < used; ) {
+    for (let at = 0; at < used;) {
       const [id, size] = [getU32(bytes, at), getU32(bytes, at + 4)];
       at += headerBytes + size;
       if (id === 0) continue;

@@ -132,7 +132,7 @@ export class Backfill {
     const { bytesMax, completeness, store } = this.options;
     let entriesPerFile = bytesMax / ((after.pos - before.pos) / (after.index - before.index));
     // On a full disk, the remaining space belongs to the log.
-    for (let end = after; end.index > before.index && !this.isPaused && !store.preallocator.full; ) {
+    for (let end = after; end.index > before.index && !this.isPaused && !store.preallocator.full;) {
       const gap = rangeAt(completeness.gaps, end.index);
       if (gap === undefined) return;
       const count = Math.max(1, Math.floor(entriesPerFile * this.requestFraction));

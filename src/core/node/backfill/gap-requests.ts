@@ -35,7 +35,7 @@ function* survey(options: GapRequestOptions): Task<ReadonlyMap<NodeId, Holdings 
   const since = clock.monotonic();
   const awaited = (): NodeId[] =>
     others().filter((node) => isLive(node) && !completeness.holdingsOf(node, since));
-  for (let askAt = since; clock.monotonic() < since + surveyTimeout; ) {
+  for (let askAt = since; clock.monotonic() < since + surveyTimeout;) {
     if (clock.monotonic() >= askAt) {
       completeness.ask();
       askAt += surveyTimeout / surveyRequestsMax;

@@ -40,7 +40,7 @@ export function* keepRetained(options: KeepRetainedOptions, snapshot: LogEnd, se
     const [entry] = (yield* readIfIntact(store, anchor.index, anchor.index, 1))?.entries ?? [];
     if (entry !== undefined && continues(endOf(entry), anchor)) committed = anchor.index;
   }
-  for (let next = 0; !mayContain(snapshot); ) {
+  for (let next = 0; !mayContain(snapshot);) {
     if (isStopped()) throw new LogError("stopping", "the log is closing");
     const last = Math.min(store.durableIndex, Math.max(committed, commitIndex()), snapshot.index);
     const first = Math.max(next, completeness.start.index + 1, store.start.index + 1);

@@ -58,7 +58,7 @@ export class FileScrubber {
   private *verify(snapshot: SnapshotFile): Task<void> {
     const { store, discard } = this.options;
     const verifier = new SnapshotVerifier(snapshot);
-    for (let offset = 0; offset < snapshot.bytes; ) {
+    for (let offset = 0; offset < snapshot.bytes;) {
       if (offset > 0) yield* this.task.sleep(chunkPause);
       if (!store.snapshots.all.includes(snapshot)) return;
       let bytes: Uint8Array = new Uint8Array(0);

@@ -82,7 +82,7 @@ function* rewriteRange(
   { from, to }: { readonly from: number; readonly to: number },
   chunkBytes: number,
 ): Task<void> {
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const offset = at;
     const length = Math.min(chunkBytes, to - offset);
     const read = (): Task<Uint8Array> => wait<Uint8Array>((done) => file.read(offset, length, done));

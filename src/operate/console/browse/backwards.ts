@@ -15,7 +15,7 @@ export async function* backwards<T>(
   { first, end }: { readonly first: number; readonly end: number },
   bytesMax: number = windowBytesMax,
 ): AsyncGenerator<T, undefined> {
-  for (let [to, span] = [end, firstSpan]; to > first; ) {
+  for (let [to, span] = [end, firstSpan]; to > first;) {
     const from = Math.max(first, to - span);
     const window: T[] = [];
     let bytes = 0;

@@ -64,7 +64,7 @@ async function* between(
   from: number,
   to: number,
 ): AsyncGenerator<StoredMessage, undefined> {
-  for (let next = from; next < to; ) {
+  for (let next = from; next < to;) {
     const messages = await brokers.pull(queue, next, Math.min(pulledMax, to - next));
     const last = messages.at(-1)?.queueOffset ?? -1;
     if (last < next)

@@ -33,7 +33,7 @@ export function targetOf(snapshot: Snapshot, given: string): Target {
   // One machine may have several names, which the reports of its servers connect.
   const hosts = new Set([name]);
   const isThere = (server: Server): boolean => hostsOf(server).some((host) => hosts.has(host));
-  for (let known = 0; known < hosts.size; ) {
+  for (let known = 0; known < hosts.size;) {
     known = hosts.size;
     for (const host of all.filter(isThere).flatMap(hostsOf))
       if (!/^(127\.|::1$)/.test(host) || all.every((server) => isLocalTo(server, host, hosts)))

@@ -113,7 +113,7 @@ export class CommitLogReader {
     handle: FileHandle,
   ): AsyncGenerator<readonly Uint8Array[], RecordsEnd> {
     let buffer = new Uint8Array(Math.min(bytes, chunkBytes));
-    for (let at = 0, kept = 0; ; ) {
+    for (let at = 0, kept = 0; ;) {
       const { bytesRead } = await handle.read(buffer, kept, buffer.length - kept, at + kept);
       const filled = kept + bytesRead;
       if (bytesRead === 0 && at + filled < bytes) throw corrupt(`${file} shrank while it was being read`);
@@ -139,7 +139,7 @@ export class CommitLogReader {
   private async checkTail(file: CommitLogFile, handle: FileHandle, end: RecordsEnd): Promise<void> {
     const buffer = Buffer.alloc(chunkBytes);
     const zeros = Buffer.alloc(chunkBytes);
-    for (let at = Math.max(0, this.end - file.start); at < file.bytes; ) {
+    for (let at = Math.max(0, this.end - file.start); at < file.bytes;) {
       const { bytesRead } = await handle.read(buffer, 0, buffer.length, at);
       const read = buffer.subarray(0, bytesRead);
       // A master preallocates 1 GiB files, so most of the last one is zeros. Only a message's first bytes can

@@ -198,7 +198,7 @@ class LinearizationSearch<State, Call> {
    * front, so reads need no branching.
    */
   private takeReads(state: State): void {
-    for (let id = this.first; id < this.calls.length; ) {
+    for (let id = this.first; id < this.calls.length;) {
       const next = this.next[id] as number;
       if (this.isRead[id] !== 1 || this.outcomes(state, id).length === 0) id = next;
       else {

@@ -201,7 +201,7 @@ function* entriesOf(
 ): Task<readonly LogEntry[]> {
   const first = from === "first" ? 0 : from;
   let last = first - 1;
-  for (let isFull = true; isFull; ) {
+  for (let isFull = true; isFull;) {
     const { commits } = yield* wait(log.query({ afterIndex: last }));
     isFull = commits.length === pageCommitsMax;
     last = commits.at(-1)?.index ?? last;

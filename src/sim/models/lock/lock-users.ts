@@ -87,7 +87,7 @@ class LockUsers implements SimService {
     const { host, dice } = user;
     const loop = `${host.name} has not acquired and released ${path}`;
     this.unfinished.add(loop);
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       yield* pause(host.clock, dice.below(dice.oneIn(8) ? 4 * second : 200 * millisecond));
       if (user.isClosed) break;
       isLast = this.isFinished;

@@ -55,7 +55,7 @@ export function parseSegmentNode(text: string): SegmentNode {
 export function parseEntry(entry: Uint8Array): Slot[] {
   const view = new DataView(entry.buffer, entry.byteOffset, entry.length);
   const slots: Slot[] = [];
-  for (let at = envelopeBytes; at < entry.length; ) {
+  for (let at = envelopeBytes; at < entry.length;) {
     const flag = view.getUint16(at + 6);
     const end = at + slotHeadBytes + view.getUint32(at + 16);
     slots.push({

@@ -88,7 +88,7 @@ const quietTurns = 2;
 
 /** The library sends from the real event loop, so the simulated world must wait until it has finished. */
 export async function settleHttp2(guest: GuestProcess): Promise<void> {
-  for (let quiet = 0; quiet < quietTurns && guest.alive; ) {
+  for (let quiet = 0; quiet < quietTurns && guest.alive;) {
     const { activity } = guest.http2;
     await realTurn();
     guest.turn(() => undefined);

@@ -172,7 +172,7 @@ export function descriptorCalls(context: Context): Binding {
       }),
     writeFileUtf8: (file: PathArgument | number, text: string, flags: number, mode: number) =>
       withFile(file, flags, mode, (fd) => {
-        for (let rest = bytesOf(Buffer.from(text)); rest.length > 0; )
+        for (let rest = bytesOf(Buffer.from(text)); rest.length > 0;)
           rest = rest.subarray(requests.now(() => write(fd, [rest], undefined)));
       }),
 

@@ -187,7 +187,7 @@ export class FileSystem {
     const result = attempt(() => {
       to.truncate(0);
       to.inode.mode = from.inode.mode;
-      for (let at = 0; at < sizeOf(from.inode); ) {
+      for (let at = 0; at < sizeOf(from.inode);) {
         const bytes = new Uint8Array(Math.min(copyBytesMax, sizeOf(from.inode) - at));
         const length = from.read([bytes], at);
         if (length === 0) break;

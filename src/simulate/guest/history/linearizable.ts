@@ -155,7 +155,7 @@ class KeyChecker implements SequentialModel<State, Call> {
       .map(settledAt)
       .filter(Number.isFinite)
       .sort((a, b) => a - b);
-    for (let [low, high] = [0, ends.length]; low < high; ) {
+    for (let [low, high] = [0, ends.length]; low < high;) {
       const middle = (low + high) >> 1;
       const prefix = asOf(operations, ends[middle] ?? 0);
       if (fails(prefix)) [kept, high] = [prefix, middle];
@@ -166,7 +166,7 @@ class KeyChecker implements SequentialModel<State, Call> {
         operation.type === "write" && operation.outcome === "ok" && fails(since(kept, operation)),
     );
     if (write !== undefined) kept = since(kept, write);
-    for (let size = kept.length; size > 0; ) {
+    for (let size = kept.length; size > 0;) {
       const before = kept;
       for (let from = 0; from < before.length && this.steps < reductionStepsMax; from += size) {
         const smaller = without(

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runTask } from "#core/base/task";
 import { defaultCapacity } from "#core/broker/capacity";
 import { isIncomplete, MessageIndex } from "#core/broker/index/message-index";
@@ -127,7 +127,7 @@ describe("the index of a killed broker", () => {
 });
 
 describe("the message index", () => {
-  it("answers as a list of all messages does, through flushes, merges, restarts and deleted topics @slow", () => {
+  it("answers as a list of all messages does, through flushes, merges, restarts and deleted topics @slow", async () => {
     const step = fc.record({
       what: fc.integer({ min: 0, max: 59 }),
       topic: fc.constantFrom("a", "b"),
@@ -135,7 +135,7 @@ describe("the message index", () => {
       key: fc.constantFrom("x", "y", "键"),
       time: fc.nat({ max: 500 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 150, maxLength: 400 }), (steps) => {
         const rig = new Rig();
         const sent = [];
@@ -201,8 +201,8 @@ describe("the message index", () => {
     expect(rig.disk.tree.list("index")).to.deep.equal([]);
   });
 
-  it("returns the right entries or reports a gap, whichever byte of a file is corrupt", () => {
-    fc.assert(
+  it("returns the right entries or reports a gap, whichever byte of a file is corrupt", async () => {
+    await fc.assert(
       fc.property(fc.nat(), (position) => {
         const rig = new Rig();
         const sent = Array.from({ length: 12 }, () => rig.send("t", 0));

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes, SlabAllocator } from "#core/base/bytes";
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
@@ -52,7 +52,7 @@ function statuses({ responses }) {
 }
 
 describe("a batch of adds", () => {
-  it("decodes as the same adds in frames of their own, wherever their entries are in memory", () => {
+  it("decodes as the same adds in frames of their own, wherever their entries are in memory", async () => {
     const entry = fc.record({ entryId: fc.maxSafeNat(), bytes: fc.nat(300), slab: fc.nat(2) });
     const batch = fc.record({
       entries: fc.array(entry, { minLength: 1, maxLength: 40 }),
@@ -60,7 +60,7 @@ describe("a batch of adds", () => {
       txnId: fc.bigInt(0n, 2n ** 64n - 41n),
       writeFlags: fc.constantFrom(undefined, 1),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(batch, ({ entries, ledgerId, txnId, writeFlags }) => {
         const slabs = [new SlabAllocator(kibibyte), new SlabAllocator(4 * kibibyte), undefined];
         const adds = entries.map(({ entryId, bytes, slab }, n) => {
@@ -100,7 +100,7 @@ describe("a batch of adds", () => {
     expect(ids.map((id) => rig.read(1n, id))).to.deep.equal(ids.map((id) => `1/${id}`));
   });
 
-  it("has the same results, stored entries and counted refusals as its adds one by one", () => {
+  it("has the same results, stored entries and counted refusals as its adds one by one", async () => {
     const kind = fc.constantFrom("valid", "valid", "valid", "mislabelled", "foreign", "short");
     const run = fc.record({
       kinds: fc.array(kind, { minLength: 1, maxLength: 12 }),
@@ -113,7 +113,7 @@ describe("a batch of adds", () => {
       foreign: (id) => entryOf(2n, id, -1),
       short: (id) => new Uint8Array(id),
     };
-    fc.assert(
+    await fc.assert(
       fc.property(run, ({ kinds, state, writeFlags }) => {
         const adds = kinds.map((one, id) => addOf(id, { body: bodies[one](id), writeFlags }));
         const outcome = (frames) => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { second } from "#core/base/units";
 import { asFault } from "#core/io/faults";
@@ -92,7 +92,7 @@ describe("a bookie's background tasks", () => {
       expect(() => cluster.pass(15 * second)).to.throw(bug);
     });
 
-  it("take a corrupt znode for a fault, which does not stop the bookie", () => {
+  it("take a corrupt znode for a fault, which does not stop the bookie", async () => {
     const cluster = new NodeCluster(1);
     const ledger = cluster.stored(cluster.written(1, single));
     const cookie = cluster.call((done) =>
@@ -119,7 +119,7 @@ describe("a bookie's background tasks", () => {
         refused += 1;
       }
     });
-    fc.assert(property, { numRuns: 3_000 });
+    await fc.assert(property, { numRuns: 3_000 });
     expect(refused).to.be.above(1_000);
   });
 });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeAvailability } from "#core/ledger/protocol/availability";
 import { encodeLac } from "#core/ledger/protocol/entry";
 import { BookieRig, digest, entryOf, key } from "./bookie-rig.ts";
@@ -250,7 +250,7 @@ describe("a bookie", () => {
     for (let round = 1; round < 10; round++) expect(rig.read(1n, round)).to.equal(`1/${round}`);
   });
 
-  it("has everything that it acknowledged after any crash, in any order of adds, fences, checkpoints and deletions", () => {
+  it("has everything that it acknowledged after any crash, in any order of adds, fences, checkpoints and deletions", async () => {
     const of = (what: string, weight: number, entryMax: number) => ({
       weight,
       arbitrary: fc.record({ do: fc.constant(what), ledger: fc.nat(3), entry: fc.nat(entryMax) }),
@@ -263,7 +263,7 @@ describe("a bookie", () => {
       of("look", 1, 0),
       of("crash", 1, 20),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000 }), fc.array(step, { maxLength: 60 }), (seed, steps) => {
         const rig = new BookieRig(seed, 300);
         const acked = new Set<string>();

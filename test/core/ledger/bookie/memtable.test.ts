@@ -1,14 +1,14 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Memtable } from "#core/ledger/bookie/store/memtable";
 
 describe("a memtable", () => {
-  it("returns the last record of each entry, sorted, in whatever order the entries arrive", () => {
+  it("returns the last record of each entry, sorted, in whatever order the entries arrive", async () => {
     const adds = fc.array(fc.tuple(fc.bigInt(0n, 2n), fc.nat(20), fc.nat(100)), {
       maxLength: 60,
       size: "max",
     });
-    fc.assert(
+    await fc.assert(
       fc.property(adds, fc.boolean(), (given, isAscending) => {
         const memtable = new Memtable();
         const model = new Map<string, unknown[]>();

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "#core/base/bytes";
 import { encodeLac } from "#core/ledger/protocol/entry";
 import { decodeResponse } from "#core/ledger/protocol/frames";
@@ -169,7 +169,7 @@ describe("a bookie and mutated requests", function () {
       for (const value of integers) survives([encode(both(name, value)), encode(valid["list entries"])]);
   });
 
-  it("survives sequences of requests with several mutations, truncated anywhere", () => {
+  it("survives sequences of requests with several mutations, truncated anywhere", async () => {
     const mutated = fc.constantFrom(...Object.values(valid)).chain((fields) => {
       const value = fc.oneof(fc.constantFrom(...replacements), fc.uint8Array({ maxLength: 40 }));
       const edits = fc.array(fc.tuple(fc.constantFrom(...pathsOf(fields)), value), { maxLength: 3 });
@@ -178,7 +178,7 @@ describe("a bookie and mutated requests", function () {
         return frame.subarray(0, length ?? frame.length);
       });
     });
-    fc.assert(fc.property(fc.array(mutated, { minLength: 10, maxLength: 30 }), survives), {
+    await fc.assert(fc.property(fc.array(mutated, { minLength: 10, maxLength: 30 }), survives), {
       seed: 1,
       numRuns: 100,
     });

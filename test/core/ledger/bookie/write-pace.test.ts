@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mebibyte, millisecond, second } from "#core/base/units";
 import { WritePace } from "#core/ledger/bookie/store/write-pace";
 
@@ -10,7 +10,7 @@ function writeLog({ logBytes, bytesPerSecond, latency, journalBatchBytes = 0 }) 
   const pace = new WritePace({ monotonic: () => now }, () => journalBytes);
   const timeOf = (bytes) => latency + (bytes * second) / bytesPerSecond;
   let chunkTimeMax = 0;
-  for (let written = 0; written < logBytes; ) {
+  for (let written = 0; written < logBytes;) {
     const { chunkBytes } = pace;
     const synced = pace.measure(chunkBytes);
     if (journalBatchBytes > 0) now += timeOf(journalBatchBytes);
@@ -26,8 +26,8 @@ function writeLog({ logBytes, bytesPerSecond, latency, journalBatchBytes = 0 }) 
 describe("the pace of an entry log", () => {
   const bytesPerSecond = fc.integer({ min: 300_000, max: 5_000_000 });
 
-  it("keeps each write short on a disk with little bandwidth", () => {
-    fc.assert(
+  it("keeps each write short on a disk with little bandwidth", async () => {
+    await fc.assert(
       fc.property(bytesPerSecond, (bytesPerSecond) => {
         const { chunkTimeMax } = writeLog({ logBytes: 16 * mebibyte, bytesPerSecond, latency: millisecond });
         expect(chunkTimeMax).to.be.below(120 * millisecond);
@@ -35,8 +35,8 @@ describe("the pace of an entry log", () => {
     );
   });
 
-  it("uses the largest chunks on a disk with much bandwidth, however slow its syncs are", () => {
-    fc.assert(
+  it("uses the largest chunks on a disk with much bandwidth, however slow its syncs are", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 100, max: second }), (latency) => {
         const { chunkBytes } = writeLog({ logBytes: 16 * mebibyte, bytesPerSecond: 200_000_000, latency });
         expect(chunkBytes).to.equal(mebibyte);
@@ -44,8 +44,8 @@ describe("the pace of an entry log", () => {
     );
   });
 
-  it("is faster than a busy journal", () => {
-    fc.assert(
+  it("is faster than a busy journal", async () => {
+    await fc.assert(
       fc.property(
         bytesPerSecond,
         fc.integer({ min: 1, max: 500_000 }),

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ApacheModel, type ModelRequest, modelRequest } from "#bench/metadata/apache-model";
 import { concatBytes } from "#core/base/bytes";
 import { LogError } from "#core/base/errors";
@@ -51,11 +51,14 @@ function isCorrupt(read: () => unknown): boolean {
 }
 
 describe("reading Apache ZooKeeper's files", () => {
-  const [sample = []] = fc.sample(requests(12, 12), { numRuns: 1, seed: 3 });
+  let sample = [];
+  before(async () => {
+    [sample] = await fc.sample(requests(12, 12), { numRuns: 1, seed: 3 });
+  });
 
-  it("gives the server's state, however fuzzy the snapshot and however the input is cut", () => {
+  it("gives the server's state, however fuzzy the snapshot and however the input is cut", async () => {
     const bursts = fc.array(requests(0, 12), { maxLength: 7, size: "max" });
-    fc.assert(
+    await fc.assert(
       fc.property(
         requests(0, 40),
         bursts,

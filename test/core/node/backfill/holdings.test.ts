@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader } from "#core/base/bytes";
 import { decodeHoldings, encodeHoldings, endangeredBy } from "#core/node/backfill/holdings";
 import { readFrameHeader } from "#core/node/peers/peer-frame";
@@ -21,8 +21,8 @@ function sent(report) {
 }
 
 describe("a member's holdings", () => {
-  it("arrive unchanged", () => {
-    fc.assert(fc.property(holdings, (report) => void expect(sent(report)).to.deep.equal(report)));
+  it("arrive unchanged", async () => {
+    await fc.assert(fc.property(holdings, (report) => void expect(sent(report)).to.deep.equal(report)));
   });
 
   it("never claim an entry that the member lacks, however many gaps it has", () => {
@@ -32,9 +32,9 @@ describe("a member's holdings", () => {
     expect(gaps.every(({ after }) => rangeAt(received, after.index))).to.equal(true);
   });
 
-  it("forbid a removal exactly if it takes a copy of an entry that no majority of the others has", () => {
+  it("forbid a removal exactly if it takes a copy of an entry that no majority of the others has", async () => {
     const voters = fc.array(holdings, { minLength: 1, maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.option(holdings, { nil: undefined }),
         voters,

@@ -46,7 +46,7 @@ class Retaining extends TrimmedGroup {
 
   /** The retained entries that a node returns, from the first on, or else the error. */
   readable(node): number | string {
-    for (let from = this.first; from <= this.last; ) {
+    for (let from = this.first; from <= this.last;) {
       const request = { from, entriesMax: 7, bytesMax: 100_000, wait: 0, linearizable: false };
       const { error, value } = this.call(node, "tail", request);
       if (error !== undefined) return `${error.code} at ${from}`;

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type NodeId, nodeId } from "#core/base/brand";
 import { type BootstrapPeer, type BootstrapStep, bootstrapStep } from "#core/node/membership/bootstrap";
 import type { Stage } from "#core/storage/format/identity";
@@ -109,13 +109,13 @@ describe("bootstrap of a group", () => {
     expect(step(n0, { stage: "adopted", cluster: uuid("a"), force: true }, []).change).to.equal("activate");
   });
 
-  it("never spuriously marks a voter as wiped, nor forms two clusters, in any order of messages and crashes", () => {
+  it("never spuriously marks a voter as wiped, nor forms two clusters, in any order of messages and crashes", async () => {
     const action = fc.record({
       kind: fc.constantFrom("tell", "step", "restart"),
       from: fc.nat({ max: 2 }),
       to: fc.nat({ max: 2 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 120 }), (actions) => {
         const nodes = voters.map((self) => ({
           self,

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nodeId } from "#core/base/brand";
 import { majority } from "#core/base/quorum";
 import {
@@ -56,8 +56,8 @@ function isServed(view: MembersView, members: readonly Member[]): boolean {
 describe("a leader's membership proposals", () => {
   const anyView = fc.array(anyOne, { maxLength: 6 }).map(viewOf);
 
-  it("change one vote at a time, for a live, caught-up directory without a rival, if a majority responds before and after", () => {
-    fc.assert(
+  it("change one vote at a time, for a live, caught-up directory without a rival, if a majority responds before and after", async () => {
+    await fc.assert(
       fc.property(anyView, (view) => {
         const next = nextMembers(view);
         if (next === undefined) return;
@@ -87,8 +87,8 @@ describe("a leader's membership proposals", () => {
     ]);
   });
 
-  it("terminate with every eligible member a voter, and explain why the others are not", () => {
-    fc.assert(
+  it("terminate with every eligible member a voter, and explain why the others are not", async () => {
+    await fc.assert(
       fc.property(anyView, (view) => {
         let { members } = view;
         for (let steps = 0; ; steps++) {
@@ -135,10 +135,10 @@ describe("a leader's membership proposals", () => {
 });
 
 describe("a voter that is configured as an observer", () => {
-  it("is demoted exactly if the voters of its file have their votes, and a majority of them responds", () => {
+  it("is demoted exactly if the voters of its file have their votes, and a majority of them responds", async () => {
     const outcomes = new Set<boolean>();
     const others = fc.array(fc.record({ voted: fc.boolean(), live: fc.boolean() }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(others, (states) => {
         const view = viewOf([{ voted: true, live: true }, ...states]);
         const configuredVoters = view.members.map(({ node }) => node).filter((node) => node !== "n1");

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { groupId, nodeId } from "#core/base/brand";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { emptyLogEnd, encodeEntries } from "#core/base/entry";
@@ -38,8 +38,8 @@ const hello: fc.Arbitrary<Hello> = fc.record({
 });
 
 describe("frames between peers", () => {
-  it("carry a hello unchanged", () => {
-    fc.assert(
+  it("carry a hello unchanged", async () => {
+    await fc.assert(
       fc.property(hello, fc.constantFrom("hello" as const, "welcome" as const), (sent, type) => {
         const reader = new ByteReader(encodeHello(type, group, sent));
         expect(readFrameHeader(reader)).to.deep.equal({ type, group });
@@ -83,8 +83,8 @@ describe("frames between peers", () => {
     }
   });
 
-  it("fail only with a typed error, whatever bytes arrive @slow", () => {
-    fc.assert(
+  it("fail only with a typed error, whatever bytes arrive @slow", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat({ max: 7 }), (bytes, type) => {
         const frame = new Uint8Array([1, type, 0, 2, 103, 48, ...bytes]);
         for (const decode of [decodeHello, decodeRefusal, decodeFetch, decodeRecords, decodeMessage]) {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { groupId, nodeId } from "#core/base/brand";
 import { ByteReader } from "#core/base/bytes";
 import { type Entry, emptyLogEnd, endOf, type LogEnd } from "#core/base/entry";
@@ -136,14 +136,14 @@ describe("repair", () => {
     for (let ticks = 0; !log.mended; ticks++) {
       expect(ticks).to.be.lessThan(4);
       log.repair.requestCopies();
-      for (let asked = 0; asked < log.asked.length && !log.mended; ) {
+      for (let asked = 0; asked < log.asked.length && !log.mended;) {
         asked = log.asked.length;
         log.answer(log.asked[asked - 1]?.to === "n1" ? whole : stranger, 30);
       }
     }
   });
 
-  it("writes nothing until copies have chained through the whole range, whichever peers they come from", () => {
+  it("writes nothing until copies have chained through the whole range, whichever peers they come from", async () => {
     const fork = 60;
     const common = whole.slice(0, fork);
     const stranger = [...common, ...makeEntries(endOf(common[fork - 1] as Entry), 3, lengths.slice(fork), 1)];
@@ -156,7 +156,7 @@ describe("repair", () => {
       log.repair.requestCopies();
     }
     // Mix copies from both logs. A chain that fits neither is restarted.
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.boolean(), { minLength: 5, maxLength: 60 }), (mixed) => {
         const hurt = new HurtLog(whole, 50, 350, 4_000);
         hurt.repair.requestCopies();

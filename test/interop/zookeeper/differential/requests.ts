@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ByteWriter } from "#core/base/bytes";
 import { digestIdentity, openAcl } from "#core/metadata/acl";
 import { createFlags, type OperationName, operations, permissions } from "#core/metadata/codes";

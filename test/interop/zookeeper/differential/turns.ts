@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Action, Turn } from "./player.ts";
 import { auths, type Manner, watchingOn, watchingOnce } from "./requests.ts";
 

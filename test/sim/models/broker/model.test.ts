@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { defaultCapacity } from "#core/broker/capacity";
 import { decodeCommand, encodeCommand } from "#core/broker/protocol/remoting";
 import { plainTopic } from "#sim/models/broker/model/commands";
@@ -17,9 +17,9 @@ describe("the model of brokers", () => {
     expect(difference("x", Uint8Array.of(1), Uint8Array.of(2))).to.equal("x has other bytes than expected");
   });
 
-  it("writes and reads the same frames as the broker, in both header formats", () => {
+  it("writes and reads the same frames as the broker, in both header formats", async () => {
     const fields = fc.dictionary(fc.constantFrom("topic", "b", "i"), fc.string({ unit: "grapheme" }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat(400),
         fc.nat(),

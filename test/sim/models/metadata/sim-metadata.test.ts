@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { MetadataFault, SessionState } from "#core/io/metadata";
 import { openAcl } from "#core/metadata/acl";
 import { faultFreeEnsemble, SimEnsemble } from "#sim/models/metadata/ensemble";
@@ -28,9 +28,9 @@ describe("the simulated ensemble", () => {
     expect(seen).to.deep.equal([openAcl, acl]);
   });
 
-  it("loses responses to writes that did and did not take effect, and nothing else", () => {
+  it("loses responses to writes that did and did not take effect, and nothing else", async () => {
     const seen = { applied: 0, dropped: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000 }), (seed) => {
         const { world, ensemble } = worldOf(seed, 5);
         const process = world.process("c0");

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "#core/base/bytes";
 import { mebibyte, second } from "#core/base/units";
 import { logOverload } from "#scenarios/log-overload";
@@ -14,9 +14,9 @@ import { loadedLog } from "#sim/models/system/overload/services/log";
 import { runSeed } from "#sim/run-seed";
 
 describe("the marks of an overload run", () => {
-  it("are found in any sequence of bodies", () => {
+  it("are found in any sequence of bodies", async () => {
     const mark = fc.record({ client: fc.nat(999), sequence: fc.nat(999_999) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(mark, fc.integer({ min: 14, max: 70_000 })), { maxLength: 5 }),
         (writes) => {

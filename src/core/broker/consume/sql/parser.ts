@@ -140,7 +140,7 @@ class Parser {
   }
 
   private equality(): Expression {
-    for (let left = this.comparison(); ; ) {
+    for (let left = this.comparison(); ;) {
       const symbol = this.operator("=", "<>", "IS");
       if (symbol === undefined) return left;
       const isNegated = symbol === "IS" ? this.accept("NOT") !== undefined : symbol === "<>";
@@ -161,7 +161,7 @@ class Parser {
   }
 
   private comparison(): Expression {
-    for (let left = this.unary(); ; ) {
+    for (let left = this.unary(); ;) {
       const holds = orders[this.operator(">", ">=", "<", "<=") ?? ""];
       if (holds !== undefined) {
         const right = this.numeric(this.unary());

@@ -35,7 +35,7 @@ function matchAt(source: string, at: number): readonly [(typeof patterns)[number
 
 /** @throws InvalidExpression */
 export function* tokensOf(source: string): Generator<Token, Token> {
-  for (let at = 0; at < source.length; ) {
+  for (let at = 0; at < source.length;) {
     const [kind, text] = matchAt(source, at);
     const position = at + 1;
     at += text.length;

@@ -124,7 +124,7 @@ function* records(
   { from, to }: { readonly from: number; readonly to: number },
   countMax: number,
 ): Generator<Uint8Array> {
-  for (let next = from; next < to; ) {
+  for (let next = from; next < to;) {
     const count = Math.min(countMax, to - next);
     const bytes = new Uint8Array(count * recordBytes);
     for (let at = 0; at < bytes.length; at += recordBytes, next++) {

@@ -77,7 +77,7 @@ export function* scanJournal(disk: Disk, directories: BookieDirectories, mark: n
 function* recordsOf(bytes: Uint8Array, start: number, header: BatchHeader): Iterable<Entry> {
   const limit = Math.min(bytes.length, start + header.payloadBytes);
   let end: LogEnd = header.previous;
-  for (let at = start; at < limit; ) {
+  for (let at = start; at < limit;) {
     const record = decodeEntry(bytes, at, limit, end);
     if (typeof record !== "string") yield record;
     else if (record !== "body") return;

@@ -37,7 +37,7 @@ export function readBatch(
   const proceed = (): void => {
     // Entries in memory are returned synchronously. Loop instead of recursing, or a long run would overflow
     // the stack.
-    for (let isAnswered = true; isAnswered && !isDone; ) {
+    for (let isAnswered = true; isAnswered && !isDone;) {
       isAnswered = false;
       let isInCall = true;
       handle({ ...first, entryId: first.entryId + entries.length }, (answer) => {

@@ -16,7 +16,7 @@ export function offsetByTime(queue: Queue, wanted: number, now: number): number 
   const times = retained(queue).map(({ time }) => time);
   let best = { offset: queue.all.length, time: Number.POSITIVE_INFINITY };
   for (let start = 0, end = 0; start <= times.length; start = end + 1) {
-    for (end = start; end < times.length && (times[end] as number) >= wanted; ) end++;
+    for (end = start; end < times.length && (times[end] as number) >= wanted;) end++;
     const time = start === times.length ? now : Math.min(...times.slice(start, end));
     if (time + 1_000 < best.time) best = { offset: queue.first + start, time };
   }

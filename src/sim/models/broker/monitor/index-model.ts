@@ -150,7 +150,7 @@ export class IndexModel {
     const { topic, id } = queue;
     const [extent, start] = [state.queue(topic, id), this.context.logStart()];
     const expected = retained(queue).filter(({ message }) => message.commitLogOffset >= start);
-    for (let at = 0; at < expected.length; ) {
+    for (let at = 0; at < expected.length;) {
       const offset = extent.end - expected.length + at;
       for (const entry of yield* broker.index.entries(extent, offset, 50)) {
         const { message, time: storedAt, tag, order } = expected[at++] as (typeof expected)[number];

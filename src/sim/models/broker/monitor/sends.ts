@@ -45,7 +45,7 @@ const partOf = (flag: number, body: Uint8Array, properties: Uint8Array): Part =>
 
 function batchParts(body: Uint8Array): readonly Part[] {
   const parts: Part[] = [];
-  for (const r = new ByteReader(body); r.remaining > 0; ) {
+  for (const r = new ByteReader(body); r.remaining > 0;) {
     r.skip(12);
     parts.push(partOf(r.u32(), r.raw(r.u32()), r.raw(r.u16())));
   }

@@ -53,7 +53,7 @@ export function* pipelineSends(client: BrokerClient, broker: Address, duration: 
   const { world } = client.clients;
   const fields = { b: mainTopic, c: "TBW102", d: 1, e: 0 };
   const request = { code: requests.sendMessageV2, fields, body: utf8("pipelined") };
-  for (const until = world.now() + duration; world.now() < until; ) {
+  for (const until = world.now() + duration; world.now() < until;) {
     client.fork(client.call(broker, request));
     yield* client.pause(1 + client.dice.below(4 * millisecond));
   }

@@ -50,7 +50,7 @@ export class JournalRecords {
   /** @param blocks each holds whole records, or padding. */
   written(blocks: readonly Uint8Array[]): void {
     for (const block of blocks)
-      for (let offset = 0; offset + recordHeaderBytes <= block.length && getU32(block, offset) !== 0; ) {
+      for (let offset = 0; offset + recordHeaderBytes <= block.length && getU32(block, offset) !== 0;) {
         const [size, index] = [getU32(block, offset + 4), getU64(block, offset + 8)];
         const kind = getU32(block, offset) === 1 ? "data" : "configuration";
         this.add({ kind, index, size, block, offset, term: 1, pos: 0, chainCrc: 0 });

@@ -76,7 +76,7 @@ class UnreadableLedgers implements SimService {
       world.at(world.now(), () => world.restart(node));
     }
     const expected = last === "intact" ? 0 : 1;
-    for (let agreesSince = Number.POSITIVE_INFINITY; world.now() < agreesSince + settleTime; ) {
+    for (let agreesSince = Number.POSITIVE_INFINITY; world.now() < agreesSince + settleTime;) {
       yield* pause(host.clock, retryDelay);
       const isReadable = (yield* orUndefined(read(ledgers, ledgerId, entryId))) !== undefined;
       const counts = nodes.flatMap((node) => cluster.running.get(node)?.unreadableLedgers ?? []);

@@ -123,7 +123,7 @@ function* pull(
   const name = `the ${consumerGroup} consumer of ${topic}`;
   const received = written.addReader(name);
   const queue = { consumerGroup, topic, queueId: 0 };
-  for (let position = "0"; ; ) {
+  for (let position = "0"; ;) {
     yield* rest(client, written);
     const { isComplete } = written;
     if (client.dice.oneIn(2))
@@ -151,7 +151,7 @@ function* pop(client: BrokerClient, topic: string, written: Written): Task<void>
   const acknowledge = (extraInfo: string): Task<Frame> =>
     ask(client, { code: requests.ackMessage, fields: { ...subscription, extraInfo } });
   const receipts: string[] = [];
-  for (let emptyPops = 0; emptyPops < 2; ) {
+  for (let emptyPops = 0; emptyPops < 2;) {
     yield* client.pause(emptyPops > 0 ? 2 * invisibleMs * millisecond : client.dice.below(200 * millisecond));
     const { isComplete } = written;
     const fields = { ...subscription, maxMsgNums: 8, invisibleTime: invisibleMs };

@@ -64,7 +64,7 @@ export class RestoredMetadata implements RestoredService {
     metadata.onSession((state) => {
       if (state === "expired") seen = undefined;
     });
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       yield* pause(host.clock, dice.below(dice.oneIn(10) ? 2 * second : 200 * millisecond));
       const [{ generation }, isLast] = [group, isOver()];
       try {

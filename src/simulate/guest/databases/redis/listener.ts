@@ -77,7 +77,7 @@ export class Listener {
     });
     const decoder = new core.Resp2CommandDecoder();
     for (const event of ["end", "error", "close"]) socket.on(event, () => server.disconnect(client));
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       const { frames, error } = decoder.push(bytes);
       this.#beforeCommands();
       for (const frame of frames) {

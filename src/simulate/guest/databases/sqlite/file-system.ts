@@ -24,7 +24,7 @@ export function fileSystem(
       stat: () => fs.fstatSync(fd),
       read: (into, offset) => fs.readSync(fd, into, 0, into.length, offset),
       write(bytes, offset) {
-        for (let done = 0; done < bytes.length; )
+        for (let done = 0; done < bytes.length;)
           done += fs.writeSync(fd, bytes, done, bytes.length - done, offset + done);
       },
       truncate: (length) => fs.ftruncateSync(fd, length),

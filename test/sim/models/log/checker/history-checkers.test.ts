@@ -170,9 +170,9 @@ describe("checkers on the clients' history", () => {
       expect(linearizableFlaw(history(get([0, 1], 1, 8)), [7])?.message).to.contain("ends at 0");
     });
 
-    it("agrees with a search through all orders on random small histories @slow", () => {
+    it("agrees with a search through all orders on random small histories @slow", async () => {
       let refused = 0;
-      void fc.assert(
+      await fc.assert(
         fc.property(smallHistory, ({ done, log }) => {
           const flaw = linearizableFlaw(done, log);
           if (flaw !== undefined) refused += 1;
@@ -224,8 +224,8 @@ describe("checkers on the clients' history", () => {
   });
 
   describe("payloads", () => {
-    it("decode to their key only if all their bytes match", () => {
-      void fc.assert(
+    it("decode to their key only if all their bytes match", async () => {
+      await fc.assert(
         fc.property(
           fc.nat(99),
           fc.nat(),

@@ -165,7 +165,7 @@ export const loadedBrokers: CreateLoadedService = (world, { hasFaults }) => {
       };
       const { success, pullNotFound } = responseCodes;
       for (const topic of topics)
-        for (let queueOffset = "0", code: number = success; code === success; ) {
+        for (let queueOffset = "0", code: number = success; code === success;) {
           const fields = { ...pull, topic, queueOffset };
           const response = yield* client.call(requests.pullMessage, fields, [success, pullNotFound]);
           marks.push(...marksIn(response.body));

@@ -222,7 +222,7 @@ export class Session {
     const { backend, conversation } = this;
     this.beginTurn();
     release();
-    for (let polls = 0; this.state === "running"; ) {
+    for (let polls = 0; this.state === "running";) {
       conversation.receive();
       if (backend.hasExited) this.enter("closed");
       else if (conversation.call !== undefined) await this.serve(conversation.call);

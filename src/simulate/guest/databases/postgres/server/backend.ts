@@ -25,7 +25,7 @@ export class Backend {
   constructor(socketPath: string, startup: Startup, workspace: Workspace) {
     const reader = new MessageReader();
     this.socket = connect(socketPath);
-    this.socket.on("data", (chunk) => {
+    this.socket.on("data", (chunk: Buffer) => {
       for (const received of reader.push(chunk)) {
         this.inbox.push(received);
         if (received.type !== "K") continue;

@@ -11,7 +11,7 @@ const tokenPattern =
 const commentMark = /\/\*|\*\//g;
 
 export function* tokenize(sql: string, from = 0): Generator<Token> {
-  for (let end = from; ; ) {
+  for (let end = from; ;) {
     tokenPattern.lastIndex = end;
     const match = tokenPattern.exec(sql);
     if (match === null) return;
@@ -30,7 +30,7 @@ export function* tokenize(sql: string, from = 0): Generator<Token> {
 /** Block comments nest. */
 function commentEnd(sql: string, from: number): number {
   commentMark.lastIndex = from;
-  for (let depth = 1; depth > 0; ) {
+  for (let depth = 1; depth > 0;) {
     const mark = commentMark.exec(sql);
     if (mark === null) return sql.length;
     depth += mark[0] === "/*" ? 1 : -1;
