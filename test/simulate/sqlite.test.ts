@@ -33,8 +33,7 @@ async function lostTransfers(acknowledged, { query }) {
 }
 
 describe("SQLite in a simulation", () => {
-  // Neither real driver runs on Node.js 20.
-  for (const driver of process.version.startsWith("v20.") ? [] : drivers)
+  for (const driver of drivers)
     it(`gives the results and errors of the real ${driver} for generated calls`, async () => {
       const calls = isFull ? 5_000 : 1_000;
       for (let seed = 1; seed <= (isFull ? 10 : 1); seed++) {

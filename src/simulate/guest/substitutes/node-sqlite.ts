@@ -1,5 +1,4 @@
 /** Replaces `node:sqlite`. */
-import { nodeMajor } from "../databases/sqlite/node/checks.ts";
 import { backup, DatabaseSync } from "../databases/sqlite/node/database.ts";
 import { Session } from "../databases/sqlite/node/session.ts";
 import { StatementSync } from "../databases/sqlite/node/statement.ts";
@@ -16,7 +15,8 @@ const actions = `COPY CREATE_INDEX CREATE_TABLE CREATE_TEMP_INDEX CREATE_TEMP_TA
 const constants: object = {
   ...numbered("SQLITE_CHANGESET_", 0, "OMIT REPLACE ABORT"),
   ...numbered("SQLITE_CHANGESET_", 1, "DATA NOTFOUND CONFLICT CONSTRAINT FOREIGN_KEY"),
-  ...(nodeMajor >= 24 && { ...numbered("SQLITE_", 0, "OK DENY IGNORE"), ...numbered("SQLITE_", 0, actions) }),
+  ...numbered("SQLITE_", 0, "OK DENY IGNORE"),
+  ...numbered("SQLITE_", 0, actions),
 };
 const sqlite: object = { DatabaseSync, StatementSync, Session, constants, backup };
 

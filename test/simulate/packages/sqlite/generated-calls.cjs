@@ -125,8 +125,7 @@ function open(path = file, isReadOnly = false) {
   const db = isNode
     ? new sqlite.DatabaseSync(path, { readOnly: isReadOnly, readBigInts: below(5) === 0 })
     : sqlite(path, { readonly: isReadOnly, timeout: 0, verbose: (sql) => trace.push(sql.slice(0, 30)) });
-  // Node.js 22 turns an empty blob into NULL if no memory backs it, which JavaScript cannot observe.
-  db.function("echo", { deterministic: true }, (given) => (given?.length === 0 ? show(given) : given));
+  db.function("echo", { deterministic: true }, (given) => given);
   db.function("odd", value);
   db.function("fails", () => {
     throw new RangeError("from a function");
@@ -225,8 +224,7 @@ const nodeActions = [
       () => call(statement, "stat", "sort"),
       () => call(db, "loadExtension", "a"),
     ])(),
-  () =>
-    call(open(":memory:").createTagStore?.(2), pick(["run", "get", "all"]), ["select ", " as a"], value()),
+  () => call(open(":memory:").createTagStore(2), pick(["run", "get", "all"]), ["select ", " as a"], value()),
   () => {
     const [source, target] = [open(":memory:"), open(":memory:")];
     for (const db of [source, target]) db.exec("create table t (id primary key, a)");
@@ -237,8 +235,8 @@ const nodeActions = [
       target.applyChangeset(changes),
       target.applyChangeset(changes, { onConflict: () => below(4) }),
     ];
-    source.deserialize?.(target.serialize());
-    source.setAuthorizer?.((...args) => (args[2] === "a" ? pick([0, 1, 2, 3, "a"]) : 0));
+    source.deserialize(target.serialize());
+    source.setAuthorizer((...args) => (args[2] === "a" ? pick([0, 1, 2, 3, "a"]) : 0));
     return [changes.length, applied, source.prepare("select * from t").all()];
   },
 ];

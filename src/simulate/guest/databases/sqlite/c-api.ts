@@ -9,10 +9,10 @@ type OtherFunction =
   | ("initialize" | "malloc" | "free" | "vfs_register" | "_wasm_enum_json" | "_wasm_db_config_ip")
   | ("open_v2" | "close_v2" | "exec" | "busy_timeout" | "limit" | "get_autocommit" | "db_filename")
   | ("errmsg" | "errstr" | "extended_errcode" | "total_changes")
-  | ("prepare_v2" | "step" | "reset" | "finalize" | "sql" | "expanded_sql" | "clear_bindings")
+  | ("prepare_v2" | "step" | "reset" | "finalize" | "sql" | "expanded_sql")
   | ("stmt_readonly" | "stmt_status" | "serialize" | "deserialize" | "set_authorizer" | "update_hook")
   | ("create_function" | "create_window_function" | "aggregate_context")
-  | `bind_${Storage | "parameter_count" | "parameter_name"}`
+  | `bind_${Storage | "zeroblob" | "parameter_count" | "parameter_name"}`
   | `result_${Storage | "error"}`
   | `value_${"type" | "double" | "text" | "blob" | "bytes"}`
   | `column_${"count" | "value" | "name" | "decltype" | `${"database" | "table" | "origin"}_name`}`

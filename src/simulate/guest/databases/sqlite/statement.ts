@@ -83,9 +83,11 @@ export class Statement {
     return code;
   }
 
-  clearBindings(): void {
-    this.#engine.api.clear_bindings(this.pointer);
-    this.#parameters.fill(null);
+  /** Binds an empty blob, which the expanded text shows as `zeroblob(0)`. @returns the result code. */
+  bindEmptyBlob(index: number): number {
+    const code = this.#engine.api.bind_zeroblob(this.pointer, index + 1, 0);
+    if (code === codes.ok) this.#parameters[index] = new Uint8Array(0);
+    return code;
   }
 
   /** Advances to the next row. After the last one, the statement is reset. */

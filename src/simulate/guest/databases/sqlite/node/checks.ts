@@ -11,9 +11,6 @@ interface Types {
   Uint8Array: Uint8Array;
 }
 
-/** The module follows the running version of Node.js where they differ. */
-export const nodeMajor: number = Number.parseInt(process.versions.node, 10);
-
 export function nodeError(
   code: string,
   message: string,
@@ -70,11 +67,6 @@ export function pathArgument(name: string, value: unknown): string {
   const path = value instanceof Uint8Array ? Buffer.from(value).toString() : value;
   if (typeof path === "string" && !path.includes("\0")) return path;
   throw invalidType(`The "${name}" argument must be a string, Uint8Array, or URL without null bytes.`);
-}
-
-/** Removes the members that the running version of Node.js does not have yet, so that a program can detect them. */
-export function addedIn(major: number, target: object, names: readonly PropertyKey[]): void {
-  if (nodeMajor < major) for (const name of names) Reflect.deleteProperty(target, name);
 }
 
 /** Adds `Symbol.dispose`, which closes an object unless it is closed already. */

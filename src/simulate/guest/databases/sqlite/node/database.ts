@@ -5,12 +5,10 @@ import { type Declaration, defineAggregate, defineFunction } from "../functions.
 import { connect, simulator } from "../in-process.ts";
 import { Statement } from "../statement.ts";
 import {
-  addedIn,
   argument,
   invalidType,
   invalidValue,
   makeDisposable,
-  nodeMajor,
   option,
   pathArgument,
   requireState,
@@ -77,8 +75,8 @@ export class DatabaseSync {
     const hasForeignKeys = option(options, "enableForeignKeyConstraints", "boolean") ?? true;
     const allowsDoubleQuotes = option(options, "enableDoubleQuotedStringLiterals", "boolean") ?? false;
     const timeoutMs = option(options, "timeout", "integer") ?? 0;
-    const isDefensive = nodeMajor >= 24 && (option(options, "defensive", "boolean") ?? true);
-    const limits = nodeMajor >= 24 && option(options, "limits", "object");
+    const isDefensive = option(options, "defensive", "boolean") ?? true;
+    const limits = option(options, "limits", "object");
     this.#allowsExtensions = option(options, "allowExtension", "boolean") ?? false;
     this.#settings = parseSettings(options);
     this.#connect = () => {
@@ -121,10 +119,9 @@ export class DatabaseSync {
   prepare(sql: unknown, options: unknown = {}): StatementSync {
     const connection = requireOpen(this);
     const text = argument("sql", sql, "string");
-    const settings = parseSettings(nodeMajor >= 24 ? options : {}, this.#settings);
+    const settings = parseSettings(options, this.#settings);
     const { statement } = connection.prepare(text);
-    if (statement === undefined && nodeMajor >= 26)
-      throw invalidValue("The SQL query contains no statements.");
+    if (statement === undefined) throw invalidValue("The SQL query contains no statements.");
     return new StatementSync(statement, settings);
   }
 
@@ -225,14 +222,6 @@ export class DatabaseSync {
 }
 
 makeDisposable(DatabaseSync.prototype);
-addedIn(24, DatabaseSync.prototype, [
-  "limits",
-  "createTagStore",
-  "enableDefensive",
-  "serialize",
-  "deserialize",
-  "setAuthorizer",
-]);
 
 /** @returns the number of pages. */
 export function backup(database: unknown, destination: unknown, options: unknown = {}): Promise<number> {

@@ -1,14 +1,6 @@
 import type { SqlValue } from "../c-api.ts";
 import type { Statement } from "../statement.ts";
-import {
-  addedIn,
-  argument,
-  invalidValue,
-  makeDisposable,
-  nodeError,
-  nodeMajor,
-  requireState,
-} from "./checks.ts";
+import { argument, invalidValue, makeDisposable, nodeError, requireState } from "./checks.ts";
 import { bindArguments, fromSql, type Settings, withoutPrototype } from "./values.ts";
 
 /** The counters of `sqlite3_stmt_status`. */
@@ -28,12 +20,12 @@ const counters = new Map(
 const iteratorPrototype: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
 
 export class StatementSync {
-  readonly #statement: Statement | undefined;
+  readonly #statement: Statement;
   readonly #settings: Settings;
   #executions = 0;
   #isStepping = false;
 
-  constructor(statement: Statement | undefined, settings: Settings) {
+  constructor(statement: Statement, settings: Settings) {
     if (settings === undefined) throw nodeError("ILLEGAL_CONSTRUCTOR", "Illegal constructor", TypeError);
     this.#statement = statement;
     this.#settings = settings;
@@ -56,7 +48,7 @@ export class StatementSync {
     const convert = this.#settings.readBigInts ? BigInt : Number;
     const changes = convert(api.changes64(connection.pointer));
     const lastInsertRowid = convert(api.last_insert_rowid(connection.pointer));
-    return nodeMajor < 24 ? { lastInsertRowid, changes } : { changes, lastInsertRowid };
+    return { changes, lastInsertRowid };
   }
 
   get(...args: unknown[]): unknown {
@@ -75,10 +67,10 @@ export class StatementSync {
     const next = (): object => {
       this.#requireIdle();
       if (isDone) return end();
-      requireState(nodeMajor < 24 || execution === this.#executions, "iterator was invalidated");
+      requireState(execution === this.#executions, "iterator was invalidated");
       // As in Node.js, an iterator that has failed keeps its locks.
       if (this.#step(false)) return withoutPrototype({ done: false, value: this.#row() });
-      isDone = nodeMajor >= 26;
+      isDone = true;
       return end();
     };
     const finish = (): object => {
@@ -130,7 +122,7 @@ export class StatementSync {
   }
 
   get #compiled(): Statement {
-    requireState(this.#statement?.isOpen, "statement has been finalized");
+    requireState(this.#statement.isOpen, "statement has been finalized");
     return this.#statement;
   }
 
@@ -166,8 +158,8 @@ export class StatementSync {
     const rows = [];
     try {
       while (rows.length < rowsMax && this.#step()) rows.push(this.#row());
-      // Earlier versions ignore a commit that fails after the first row of RETURNING.
-      if (nodeMajor >= 26) statement.connection.check(statement.reset());
+      // The commit can still fail after the first row of RETURNING.
+      statement.connection.check(statement.reset());
       return rows;
     } finally {
       statement.reset();
@@ -184,4 +176,3 @@ export class StatementSync {
 }
 
 makeDisposable(StatementSync.prototype);
-addedIn(26, StatementSync.prototype, ["stat", "resetStats", "close", Symbol.dispose]);

@@ -1,7 +1,7 @@
 /** How `node:sqlite` converts values and binds parameters. */
 import { fitsInt64, type SqlValue, viewBytes } from "../c-api.ts";
 import type { Statement } from "../statement.ts";
-import { invalidType, invalidValue, nodeError, nodeMajor, option, requireState } from "./checks.ts";
+import { invalidType, invalidValue, nodeError, option, requireState } from "./checks.ts";
 
 export type Settings = Record<
   "readBigInts" | "returnArrays" | "allowBareNamedParameters" | "allowUnknownNamedParameters",
@@ -26,7 +26,6 @@ export function withoutPrototype<Fields extends object>(fields: Fields): Fields 
 }
 
 export function fromSql(value: SqlValue, usesBigInts: boolean): unknown {
-  if (typeof value === "string" && nodeMajor < 24) return value.split("\0", 1)[0];
   if (typeof value !== "bigint" || usesBigInts) return value;
   if (Number.isSafeInteger(Number(value))) return Number(value);
   throw nodeError(
@@ -43,7 +42,7 @@ function toSql(value: unknown): SqlValue | undefined {
 }
 
 export function resultToSql(value: unknown): SqlValue {
-  const converted = typeof value === "boolean" ? undefined : toSql(widen(value) ?? null);
+  const converted = typeof value === "boolean" ? undefined : toSql(widen(value));
   if (converted !== undefined) return converted;
   let message = "Returned JavaScript value cannot be converted to a SQLite value";
   if (typeof value === "bigint") message = "BigInt value is too large for SQLite";
@@ -51,16 +50,17 @@ export function resultToSql(value: unknown): SqlValue {
   throw Object.assign(nodeError("SQLITE_ERROR", message), { errcode: 1, errstr: "SQL logic error" });
 }
 
-/** The further types that Node.js 26 accepts. */
+/** Converts a boolean, an `ArrayBuffer` or `undefined` to a type that SQLite stores. */
 function widen(value: unknown): unknown {
-  if (nodeMajor < 26) return value;
   if (typeof value === "boolean") return BigInt(value);
   return value instanceof ArrayBuffer ? new Uint8Array(value) : (value ?? null);
 }
 
 function bindValue(statement: Statement, index: number, value: unknown): void {
   const converted = toSql(widen(value));
-  if (converted !== undefined) statement.connection.check(statement.bind(index, converted));
+  if (ArrayBuffer.isView(converted) && converted.length === 0)
+    statement.connection.check(statement.bindEmptyBlob(index));
+  else if (converted !== undefined) statement.connection.check(statement.bind(index, converted));
   else if (typeof value === "bigint") throw invalidValue("BigInt value is too large to bind.");
   else throw invalidType(`Provided value cannot be bound to SQLite parameter ${index + 1}.`);
 }
@@ -83,25 +83,33 @@ function indexBareNames(statement: Statement): Map<string, string> {
   return fullNames;
 }
 
-function bindNamed(statement: Statement, values: object, settings: Settings): void {
+type Bind = (index: number, value: unknown) => void;
+
+function bindNamed(statement: Statement, values: object, settings: Settings, bind: Bind): void {
   const fullNames = settings.allowBareNamedParameters
     ? (bareNames.get(statement) ?? indexBareNames(statement))
     : undefined;
   for (const [key, value] of Object.entries(values)) {
     const index = statement.parameterNames.indexOf(fullNames?.get(key) ?? key);
-    if (index >= 0) bindValue(statement, index, value);
+    if (index >= 0) bind(index, value);
     else requireState(settings.allowUnknownNamedParameters, `Unknown named parameter '${key}'`);
   }
 }
 
+/** As in Node.js, a call that fails leaves the previous values of the parameters that it has not reached. */
 export function bindArguments(statement: Statement, args: readonly unknown[], settings: Settings): void {
   const first = widen(args[0]);
   const hasNamed = Object(first) === first && !ArrayBuffer.isView(first);
-  statement.clearBindings();
-  if (hasNamed) bindNamed(statement, first as object, settings);
+  const unbound = new Set(statement.parameterNames.keys());
+  const bind: Bind = (index, value) => {
+    bindValue(statement, index, value);
+    unbound.delete(index);
+  };
+  if (hasNamed) bindNamed(statement, first as object, settings, bind);
   let index = 0;
   for (const value of args.slice(Number(hasNamed))) {
     while (statement.parameterNames[index]?.startsWith("?") === false) index += 1;
-    bindValue(statement, index++, value);
+    bind(index++, value);
   }
+  for (const omitted of unbound) bindValue(statement, omitted, null);
 }
