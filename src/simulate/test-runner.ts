@@ -131,7 +131,7 @@ export function currentTest(stack: string, isInspected: boolean): Test {
     };
   }
   const runner = process.env["NODE_TEST_CONTEXT"] === undefined ? [] : ["--test"];
-  // From Node.js 24, `--test` copies NODE_OPTIONS into the arguments. The command inherits those anyway.
+  // `--test` copies NODE_OPTIONS into the arguments. The command inherits those anyway.
   const inherited = loaderFlags(nodeOptions());
   const flags = loaderFlags(process.execArgv).filter((flag) => !inherited.includes(flag));
   return {

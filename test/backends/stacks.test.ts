@@ -29,13 +29,7 @@ function prepare(): void {
 }
 
 describe("common backends in a simulation", () => {
-  before(() => {
-    expect(
-      Number.parseInt(process.versions.node, 10),
-      "the version of Node.js that these packages need",
-    ).to.be.at.least(22);
-    prepare();
-  });
+  before(prepare);
 
   for (const [name, { hosts, faults = { crashNode: "2s" }, failure, ...probe }] of Object.entries(stacks)) {
     const data = { expect: /^ok/, ...probe };

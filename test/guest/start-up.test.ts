@@ -104,7 +104,7 @@ describe("the start of a simulated process @slow", () => {
       "main.js": 'require("dd-trace"); console.log("started")',
       "node_modules/dd-trace/index.js": `const { register, registerHooks } = require("module");
         register("./hook.mjs");
-        registerHooks?.({}).deregister();
+        registerHooks({}).deregister();
         require("dgram").createSocket("udp4").unref().close();`,
     };
     const outcome = passed(await start(files, { execArgv: ["--loader", "import-in-the-middle/hook.mjs"] }));

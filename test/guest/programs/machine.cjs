@@ -50,14 +50,14 @@ async function values() {
       util.parseEnv("A=1"),
       util.getSystemErrorMap(),
       util.getSystemErrorMap().get(-2),
-      util.getCallSites?.(),
+      util.getCallSites(),
     ],
     v8: [v8.getHeapSpaceStatistics(), structuredClone(new Error("", { cause: [] })).cause],
     others: [perf.constants, require("node:tls").rootCertificates, require("node:sea").isSea()],
     dns: await require("node:dns").promises.lookup("localhost", { all: true }),
   };
   log(foreignParts(results, ""), util.isDeepStrictEqual(Buffer.of(1).toJSON().data, [1]));
-  log(util.getCallSites?.()[0].functionName);
+  log(util.getCallSites()[0].functionName);
   response.resume();
   server.close();
 }

@@ -11,14 +11,11 @@ const real = realBinding<{
 }>("async_wrap");
 const { constants } = real;
 
-/** From Node 24 on, the engine holds the context of `AsyncLocalStorage`, for all realms together. */
-const frames =
-  Number.parseInt(process.versions.node, 10) >= 24
-    ? realBinding<{
-        getContinuationPreservedEmbedderData(): unknown;
-        setContinuationPreservedEmbedderData(frame: unknown): void;
-      }>("async_context_frame")
-    : undefined;
+/** The engine holds the context of `AsyncLocalStorage`, for all realms together. */
+const frames = realBinding<{
+  getContinuationPreservedEmbedderData(): unknown;
+  setContinuationPreservedEmbedderData(frame: unknown): void;
+}>("async_context_frame");
 
 /** Twice the deepest nesting of async resources. */
 const stackLength = 1_024;
@@ -30,14 +27,12 @@ export class AsyncState {
 
   /** Whether a callback could lose its async context. */
   get isTracking(): boolean {
-    return (
-      this.hooks[constants.kTotals] !== 0 || frames?.getContinuationPreservedEmbedderData() !== undefined
-    );
+    return this.hooks[constants.kTotals] !== 0 || frames.getContinuationPreservedEmbedderData() !== undefined;
   }
 
   /** Keeps the context of one turn out of the next, which may be another guest's. */
   clearFrame(): void {
-    frames?.setContinuationPreservedEmbedderData(undefined);
+    frames.setContinuationPreservedEmbedderData(undefined);
   }
 
   /** @param guarded reports what a hook throws to the guest. The engine would report it to the real process. */

@@ -32,7 +32,7 @@ export function spawnSyncBinding(guest: Guest): Binding {
 
 export function processWrapBinding(guest: Guest): Binding {
   class Process {
-    /** Newer versions of Node.js pass the options one by one. */
+    /** Late versions of Node.js 26 pass the options one by one. */
     spawn(options: SpawnOptions, args = options.args): number {
       return spawn(guest, args);
     }

@@ -23,7 +23,7 @@ export function cryptoBinding(guest: Guest): Binding {
     ...adopting(guest, "crypto", ["getHashes", "getCiphers", "getCurves", "getSSLCiphers", "getCipherInfo"]),
     ...keyExchanges(guest),
     ...signingCalls(guest),
-    ...adopting(guest, "crypto", ["getRootCertificates", "getBundledRootCertificates"]),
+    ...adopting(guest, "crypto", ["getBundledRootCertificates"]),
     getSystemCACertificates: () => new guest.realm.Array(),
     resetRootCertStore: (certificates: readonly unknown[]) => {
       trustedCertificates = certificates;
@@ -91,7 +91,7 @@ function onEventLoop(guest: Guest, prepare: PrepareJob): unknown {
       if (this.#mode === real.kCryptoJobSync) return outcome;
       if (this.#mode === real.kCryptoJobAsync)
         return void guest.later(jobDelay, () => this.ondone?.(...outcome));
-      // In late versions of Node 24, a Web Crypto job returns a promise.
+      // In late versions of Node.js 26, a Web Crypto job returns a promise.
       const [cause, result] = outcome;
       const { Promise: GuestPromise, global } = guest.realm;
       const failure = (): unknown =>

@@ -5,9 +5,7 @@ import type { GuestProcess } from "../process/guest-process.ts";
 
 type Messaging = `messaging_${"transfer" | "deserialize"}_symbol`;
 
-const real = realBinding<{ structuredClone(...args: unknown[]): unknown; JSTransferable?: new () => object }>(
-  "messaging",
-);
+const real = realBinding<{ structuredClone(...args: unknown[]): unknown }>("messaging");
 const symbols =
   realBinding<Record<Messaging | "oninit" | "handle_onclose" | "no_message_symbol", symbol>>("symbols");
 const deliveryDelay: Micros = 20;
@@ -41,10 +39,6 @@ export function messagingBinding(guest: GuestProcess, exceptions: Binding): Bind
   return {
     ...exceptions,
     ...ports.binding(),
-    // Only Node.js 20 has it.
-    JSTransferable: function JSTransferable() {
-      return Reflect.construct(real.JSTransferable ?? Object, [], new.target);
-    },
     structuredClone: realm.own(clone),
     setDeserializerCreateObjectFunction: (create: (name: string) => object) => {
       guest.callbacks.createCloned = (name) => (name === portClassName ? ports.create() : create(name));
@@ -120,20 +114,18 @@ class Ports {
         this.#broadcasts.set(name, channel);
         return open(channel, true);
       },
-      checkMessagePort: (port: unknown) => port instanceof this.#MessagePort,
       stopMessagePort: onEnd((end) => Object.assign(end, { isStarted: false })),
       receiveMessageOnPort: (port: object) =>
         ((receive(port) ?? [symbols.no_message_symbol]) as unknown[])[0],
     };
   }
 
-  /** Node.js 20 recognizes a transferable object by its native class, and later versions by a mark. */
   create(): object {
     type Transfers = {
-      markTransferMode?(object: object, isCloneable: boolean, isTransferable: boolean): void;
+      markTransferMode(object: object, isCloneable: boolean, isTransferable: boolean): void;
     };
-    const port = Reflect.construct(real.JSTransferable ?? Object, [], this.#MessagePort);
-    this.#guest.builtin<Transfers>("internal/worker/js_transferable").markTransferMode?.(port, false, true);
+    const port = Object.create(this.#MessagePort.prototype);
+    this.#guest.builtin<Transfers>("internal/worker/js_transferable").markTransferMode(port, false, true);
     port[symbols.oninit]();
     return port;
   }

@@ -87,19 +87,13 @@ export function osBinding(guest: GuestProcess): Binding {
   const { host, realm } = guest;
   const home = (): string => guest.process.env["HOME"] ?? host.program.cwd;
   const uptimeMs = (): number => (bootTime + guest.micros()) / millisecond;
-  const user = () => ({ uid: userId, gid: userId, username: "node", homedir: home(), shell: "/bin/sh" });
   return {
     ...ignoring(["getLoadAvg", "setPriority"]),
     getPriority: () => 0,
     getHostname: () => host.name,
     getHomeDirectory: home,
-    // An object in some versions, and an array in others.
     getUserInfo: () =>
-      realm.adopt(
-        Array.isArray(realBinding<{ getUserInfo(): unknown }>("os").getUserInfo())
-          ? Object.values(user())
-          : user(),
-      ),
+      realm.adopt({ uid: userId, gid: userId, username: "node", homedir: home(), shell: "/bin/sh" }),
     getUptime: () => uptimeMs() / 1_000,
     getTotalMem: () => machineMemory,
     getFreeMem: () => freeMemory,
@@ -143,7 +137,7 @@ export function performanceBinding(guest: GuestProcess): Binding {
     Histogram: class extends Histogram {
       #previous: number | undefined;
 
-      // In Node.js 20, the native method is a property of the instance.
+      // The native method is a property of the instance, so it would hide a method of this class.
       recordDelta = (): void => {
         const now = guest.micros();
         if (this.#previous !== undefined) this.record(Math.max(1, (now - this.#previous) * 1_000));

@@ -65,10 +65,9 @@ export function blobBinding(guest: Guest): Binding {
     revokeObjectURL: (url: string) => void objects.delete(url.replace("blob:nodedata:", "")),
     createBlobFromFilePath(path: string): unknown {
       const bytes = new Uint8Array(guest.builtin<typeof import("node:fs")>("fs").readFileSync(path));
+      // `createBlob` detaches the buffer.
       const { length } = bytes;
-      const blob = createBlob([bytes], length);
-      // A pair in some versions, and an object in others.
-      return Object.assign([blob, length], { blob, size: length });
+      return [createBlob([bytes], length), length];
     },
   };
 }

@@ -15,10 +15,7 @@ import {
 import type { Inode } from "./volume.ts";
 
 /** The errors that `throwIfNoEntry: false` suppresses. */
-const absent = {
-  stat: process.versions.node.startsWith("20.") ? ["ENOENT"] : ["ENOENT", "ENOTDIR"],
-  lstat: ["ENOENT"],
-};
+const absent = { stat: ["ENOENT", "ENOTDIR"], lstat: ["ENOENT"] };
 const unresolvable = ["ENOENT", "ENOTDIR", "ELOOP", "ENAMETOOLONG"];
 /** `chown` leaves an ID unchanged if it is -1, signed or unsigned. */
 const unchangedId = 0xffff_ffff;
@@ -110,9 +107,8 @@ export function attributeCalls(context: Context): Binding {
         });
       }),
     existsSync: (path: PathArgument) => probe(path) !== undefined,
-    // Some versions pass the binding as the first argument.
-    internalModuleStat: (...args: unknown[]) => {
-      const kind = probe(args.find((arg) => typeof arg === "string") ?? "");
+    internalModuleStat: (path: string) => {
+      const kind = probe(path);
       return kind === undefined ? errno("ENOENT") : Number(kind === "directory");
     },
     chmod: chmod("chmod"),

@@ -1,6 +1,6 @@
 /**
- * The parts of `fs.rmSync` and `fs.cpSync` that Node.js 22 and later implement natively. They are built from single
- * calls, so a crash or an error can interrupt them.
+ * The parts of `fs.rmSync` and `fs.cpSync` that Node.js implements natively. They are built from single calls, so a
+ * crash or an error can interrupt them.
  */
 import type * as NodeFs from "node:fs";
 import { posix } from "node:path";

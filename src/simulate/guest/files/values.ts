@@ -53,7 +53,7 @@ export function positionOf(position: unknown): number | undefined {
   return Number.isSafeInteger(position) && (position as number) >= 0 ? (position as number) : undefined;
 }
 
-/** Newer versions of Node.js leave these checks to native code. */
+/** Node.js leaves these checks to native code. */
 export function checkInteger(guest: Guest, value: unknown, name: string, max?: number): number {
   type Validators = { validateInt32(value: unknown, name: string, min: number, max?: number): void };
   guest.builtin<Validators>("internal/validators").validateInt32(value, name, 0, max);

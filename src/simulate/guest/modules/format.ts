@@ -5,13 +5,9 @@ import { moduleUrl } from "./resolve.ts";
 
 export type Format = "module" | "commonjs" | "json" | "addon";
 
-type ScopeReader = { getPackageScopeConfig(url: URL): { type?: string } };
-
-// Node 22 moved this function.
-const { getPackageScopeConfig } = {
-  ...realModule<ScopeReader>("internal/modules/esm/resolve"),
-  ...realModule<Partial<ScopeReader>>("internal/modules/package_json_reader"),
-};
+const { getPackageScopeConfig } = realModule<{ getPackageScopeConfig(url: URL): { type?: string } }>(
+  "internal/modules/package_json_reader",
+);
 const { containsModuleSyntax } = realBinding<{
   containsModuleSyntax(source: string, filename: string, resourceName: string): boolean;
 }>("contextify");

@@ -19,8 +19,7 @@ import { type ModuleHost, SourceRecord } from "./source-record.ts";
 import { findSubstitute } from "./substitutions.ts";
 
 /** The names under which `import` offers `module.exports`. */
-const commonJsNames =
-  Number.parseInt(process.versions.node, 10) >= 23 ? ["default", "module.exports"] : ["default"];
+const commonJsNames = ["default", "module.exports"];
 const importableExtension = /^(?:\.[cm]?[jt]s|\.tsx|\.json|\.node|)$/;
 /** Late versions of Node.js 26 evaluate the main module at once, so its ticks precede its microtasks. */
 const hasSynchronousMain = nodeSources["internal/modules/run_main"]?.includes("importForEntryPoint");

@@ -151,15 +151,12 @@ function prepareExecution(guest: GuestProcess): void {
   const { global } = realm;
   const internal = (name: string): Functions => guest.builtin(`internal/${name}`);
   internal("util/debuglog")["initializeDebugEnv"]?.(process.env["NODE_DEBUG"]);
-  internal("perf/utils")["refreshTimeOrigin"]?.();
   internal("console/constructor")["initializeGlobalConsole"]?.(global.console);
   const { onWarning } = internal("process/warning");
   if (onWarning !== undefined && process.env["NODE_NO_WARNINGS"] !== "1") process.on("warning", onWarning);
 
-  // Depending on the version, these globals are added after the bootstrap.
+  // These globals are added after the bootstrap.
   const late = {
-    "crypto/webcrypto": ["crypto", "Crypto", "CryptoKey", "SubtleCrypto"],
-    event_target: ["CustomEvent"],
     navigator: ["navigator", "Navigator"],
     webstorage: ["Storage", "localStorage", "sessionStorage"],
   };
@@ -169,7 +166,4 @@ function prepareExecution(guest: GuestProcess): void {
   }
   for (const name of ["EventSource", "Worker"])
     if (!(name in globalThis)) Reflect.deleteProperty(global, name);
-  for (const name of ["dispose", "asyncDispose"])
-    if (!(name in global.Symbol))
-      Object.defineProperty(global.Symbol, name, { value: Reflect.get(Symbol, name) });
 }

@@ -76,12 +76,6 @@ const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> 
       return options.cipher && options.format !== "jwk" ? exportEncrypted(guest, this, options) : exported;
     };
   },
-  // In Node.js 20, this would copy each stream of each `fetch` into a native object. They cannot be transferred.
-  "internal/worker/js_transferable": ({ exports }) => {
-    const copy = exports["makeTransferable"] as (object: object) => object;
-    const isStream = (object: object): boolean => /Stream$/.test(Reflect.get(object, Symbol.toStringTag));
-    exports["makeTransferable"] = (object: object) => (isStream(object) ? object : copy(object));
-  },
   "internal/options": ({ exports }, guest) => {
     const realValue = exports["getOptionValue"] as (name: string) => unknown;
     exports["getOptionValue"] = (name: string) => guest.options.get(name) ?? realValue(name);

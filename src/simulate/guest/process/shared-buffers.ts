@@ -9,7 +9,7 @@ import { nodeSources, realBinding, realModule } from "../internals.ts";
 import { adoptByCurrent } from "./thread-hooks.ts";
 
 /**
- * Newer versions of Node.js align the pool of small buffers in memory, so a `byteOffset` depends on an address.
+ * Late versions of Node.js 26 align the pool of small buffers in memory, so a `byteOffset` depends on an address.
  * This loads the module again, with a pool that starts at offset 0.
  */
 function loadWithUnalignedPool(): { Buffer: BufferConstructor } {

@@ -57,7 +57,7 @@ export function countPromiseEvents(): number {
   return promiseEvents;
 }
 
-/** `AsyncLocalStorage` needs these before Node 24. They slow down all promises, so they are set on demand. */
+/** `node:async_hooks` and `node:vm` need these. They slow down all promises, so they are set on demand. */
 export function routePromiseHooks(): void {
   if (routesPromises) return;
   routesPromises = true;
@@ -102,11 +102,12 @@ export function routeHooks(): () => void {
   realBinding<{ setDeserializerCreateObjectFunction: Callback }>(
     "messaging",
   ).setDeserializerCreateObjectFunction((className: string) => current?.createCloned?.(className));
-  // Modules are rewritten, so only `eval`, `new Function` and `node:vm` reach this. Node 24 added a third argument.
+  // Modules are rewritten, so only `eval`, `new Function` and `node:vm` reach this.
   realBinding<{ setImportModuleDynamicallyCallback: Callback }>(
     "module_wrap",
-  ).setImportModuleDynamicallyCallback((_: symbol, specifier: string, ...rest: unknown[]) =>
-    current?.importFrom?.(String(rest.at(-1)), specifier, rest.at(-2) as Record<string, string>),
+  ).setImportModuleDynamicallyCallback(
+    (_: symbol, specifier: string, _phase: number, attributes: Record<string, string>, referrer: unknown) =>
+      current?.importFrom?.(String(referrer), specifier, attributes),
   );
   return () => {
     current = undefined;
