@@ -1,5 +1,5 @@
-const supported = "Node.js 20 (from 20.19), 22 (from 22.12), 24 and 26";
-const testedMajors = [20, 22, 24, 26];
+const supported = "Node.js 26";
+const testedMajors = [26];
 
 export function selfTestFailure(version: string, detail: string): string {
   return `quorumlog/simulate failed its self-test on Node.js ${version}. It relies on Node's internals, and supports ${supported}.\n\n${detail.trim()}`;
