@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { createInterface } from "node:readline";
 import { settleMsOf, startClocks } from "../compare/drive.ts";
 import type { Running } from "../compare/system.ts";
-import { classPathOf } from "../support/java.ts";
+import { classPathOf, everyJvm } from "../support/java.ts";
 import { Abandoned, retry, spawnOwned, stopOwned } from "../support/processes.ts";
 
 const startMsMax = 180_000;
@@ -31,6 +31,7 @@ export class JavaProcesses {
   /** @param sources the folder with the system's `pom.xml`. @param options for every JVM. */
   static async open(sources: string, directory: string, options: readonly string[]): Promise<JavaProcesses> {
     return new JavaProcesses(directory, [
+      ...everyJvm,
       // Netty and the storage engines need reflective access to these packages.
       ...openedPackages.map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
       // The load generators format numbers for JSON, so the decimal separator must not depend on the locale.

@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
@@ -6,8 +6,18 @@ import { promisify } from "node:util";
 import { isInstalled } from "./processes.ts";
 import { cacheDirectory, projectRoot } from "./project.ts";
 
+/** The release that our Java sources are compiled for, and the oldest JDK that runs them. */
+const javaRelease = 25;
+
+/** For every JVM. Netty, Snappy and RocksDB load native code and use `sun.misc.Unsafe`; the JVM warns unless that is allowed. */
+export const everyJvm: readonly string[] = [
+  "--enable-native-access=ALL-UNNAMED",
+  "--sun-misc-unsafe-memory-access=allow",
+];
+
 /** For a JVM that runs for seconds: the optimizing compiler and a parallel collector cost more than they save. */
 export const shortLivedJvm: readonly string[] = [
+  ...everyJvm,
   ...["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"],
   // JVMs that start together can lock each other's performance data, and warn about it on standard output.
   "-XX:-UsePerfData",
@@ -16,7 +26,21 @@ export const shortLivedJvm: readonly string[] = [
 /** Why Java programs cannot run on this machine; undefined if they can. */
 export function missingJava(): string | undefined {
   const missing = ["java", "javac", "mvn"].find((program) => !isInstalled(program));
-  return missing === undefined ? undefined : `${missing} is not installed`;
+  if (missing !== undefined) return `${missing} is not installed`;
+  for (const program of ["java", "javac"]) {
+    const release = releaseOf(program);
+    if (release === undefined || release < javaRelease)
+      return `${program} is version ${release ?? "unknown"}; put JDK ${javaRelease} or newer on the PATH`;
+  }
+  return undefined;
+}
+
+/** The feature release of a JDK program, such as 25. */
+function releaseOf(program: string): number | undefined {
+  const { stdout, stderr } = spawnSync(program, ["-version"], { encoding: "utf8" });
+  // The output has a line like `openjdk version "25.0.3"` or `javac 25.0.3`. Java 8 reports itself as 1.8.
+  const release = /^(?:\w+ version "|javac )(?:1\.)?(\d+)/m.exec(`${stdout}\n${stderr}`)?.[1];
+  return release === undefined ? undefined : Number(release);
 }
 
 /**
@@ -34,10 +58,10 @@ export async function classPathOf(directory: string, moreSources: readonly strin
     ...names.sort().map((name) => path.join(absolute, name)),
     ...moreSources.map((file) => path.join(projectRoot, file)),
   ];
-  const classes = await cached("classes", [pom, ...sources], (output) =>
+  const classes = await cached(`classes-${javaRelease}`, [pom, ...sources], (output) =>
     run("javac", [
       ...shortLivedJvm.map((option) => `-J${option}`),
-      ...["-encoding", "UTF-8", "-proc:none", "-nowarn", "-cp", libraries, "-d", output, ...sources],
+      ...["--release", `${javaRelease}`, "-proc:none", "-nowarn", "-cp", libraries, "-d", output, ...sources],
     ]),
   );
   return `${classes}${path.delimiter}${libraries}`;
