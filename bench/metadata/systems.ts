@@ -4,7 +4,7 @@ import { Processes } from "../servers/processes.ts";
 import { metadataServers } from "../servers/roles.ts";
 import { leaderFirst } from "../servers/server.ts";
 import { metadataLeader, word } from "../servers/stream-cluster.ts";
-import { classPathOf, missingJava } from "../support/java.ts";
+import { classPathOf, everyJvm, missingJava } from "../support/java.ts";
 import { cacheDirectory, compiledProgram, projectRoot } from "../support/project.ts";
 
 const program = compiledProgram("dlog");
@@ -45,7 +45,14 @@ export function apacheClassPath(version: string): Promise<string> {
 export function apacheRelease(version: string, jvm: readonly string[]): MetadataSystem {
   const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
   const logging = `-Dlogback.configurationFile=${path.join(projectRoot, "bench/peers/zookeeper/logback.xml")}`;
-  const args = async (): Promise<string[]> => [...jvm, logging, "-cp", await apacheClassPath(version), main];
+  const args = async (): Promise<string[]> => [
+    ...everyJvm,
+    ...jvm,
+    logging,
+    "-cp",
+    await apacheClassPath(version),
+    main,
+  ];
   return { name: `Apache ZooKeeper ${version}`, program: "java", args, missing: missingJava };
 }
 

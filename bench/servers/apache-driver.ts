@@ -33,11 +33,7 @@ export class ApacheDriver {
       // Standard output is for answers, so the JVM's own warnings go to the log.
       ...["-Xlog:disable", "-Xlog:all=warning:stderr"],
       ...opened.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
-      ...[
-        "-Dfile.encoding=UTF-8",
-        "-Dzookeeper.admin.enableServer=false",
-        "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-      ],
+      ...["-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"],
     ];
     this.java = spawn("java", [...options, "-cp", classPath, "ApacheDriver"], {
       stdio: ["pipe", "pipe", log],

@@ -9,10 +9,12 @@ import { cacheDirectory, projectRoot } from "./project.ts";
 /** The release that our Java sources are compiled for, and the oldest JDK that runs them. */
 const javaRelease = 25;
 
-/** For every JVM. Netty, Snappy and RocksDB load native code and use `sun.misc.Unsafe`; the JVM warns unless that is allowed. */
+/** The options of every JVM that a test or benchmark starts. */
 export const everyJvm: readonly string[] = [
-  "--enable-native-access=ALL-UNNAMED",
-  "--sun-misc-unsafe-memory-access=allow",
+  // Apache's libraries load native code and use sun.misc.Unsafe. The JVM warns about both unless they are allowed.
+  ...["--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"],
+  // Output is read as UTF-8, but the JVM encodes it according to the locale.
+  ...["-Dstdout.encoding=UTF-8", "-Dstderr.encoding=UTF-8"],
 ];
 
 /** For a JVM that runs for seconds: the optimizing compiler and a parallel collector cost more than they save. */
