@@ -120,7 +120,7 @@ var checks = map[string]func(){
 	"sync-async-oneway": func() {
 		t := topic("plain")
 		p := sender(t)
-		for i := 0; i < 20; i++ {
+		for i := range 20 {
 			send(p, text(t, i).WithKeys([]string{"k1", "k2"}).WithTag("a"))
 			Must(p.SendAsync(ctx, func(context.Context, *primitive.SendResult, error) {}, text(t, i)))
 			Must(p.SendOneWay(ctx, text(t, i)))
@@ -130,7 +130,7 @@ var checks = map[string]func(){
 	"auto-created-topic": func() {
 		t := "auto"
 		p := sender(t)
-		for i := 0; i < 16; i++ {
+		for i := range 16 {
 			send(p, text(t, i))
 		}
 		time.Sleep(2 * time.Second)
@@ -152,7 +152,7 @@ var checks = map[string]func(){
 	"tags": func() {
 		t := topic("tags")
 		p := sender(t)
-		for i := 0; i < 30; i++ {
+		for i := range 30 {
 			send(p, text(t, i).WithTag([]string{"TagA", "订单", "TagC"}[i%3]))
 		}
 		listen(t, t, consumer.MessageSelector{Type: consumer.TAG, Expression: "TagA || 订单"}, nil).wait(20, 40)
@@ -160,7 +160,7 @@ var checks = map[string]func(){
 	"sql": func() {
 		t := topic("sql")
 		p := sender(t)
-		for i := 0; i < 10; i++ {
+		for i := range 10 {
 			m := text(t, i)
 			m.WithProperty("n", fmt.Sprint(i))
 			send(p, m)
@@ -172,7 +172,7 @@ var checks = map[string]func(){
 	"orderly": func() {
 		t := topic("order")
 		p := sender(t, producer.WithQueueSelector(producer.NewHashQueueSelector()))
-		for i := 0; i < 100; i++ {
+		for i := range 100 {
 			send(p, text(t, fmt.Sprintf("%03d", i)).WithShardingKey(fmt.Sprint(i%5)))
 		}
 		b := listen(t, t, every, nil, consumer.WithConsumerOrder(true))
@@ -189,7 +189,7 @@ var checks = map[string]func(){
 		a, b := listen(t, t, every, nil, mode), listen(t, t, every, nil, mode, consumer.WithInstance("second"+t))
 		time.Sleep(5 * time.Second)
 		p := sender(t)
-		for i := 0; i < 16; i++ {
+		for i := range 16 {
 			send(p, text(t, i))
 		}
 		a.wait(16, 40)
@@ -239,7 +239,7 @@ var checks = map[string]func(){
 	"offsets-survive-a-restart": func() {
 		t := topic("offsets")
 		p := sender(t)
-		for i := 0; i < 32; i++ {
+		for i := range 32 {
 			send(p, text(t, i))
 		}
 		b := listen(t, t, every, nil)
@@ -262,7 +262,7 @@ var checks = map[string]func(){
 	"pull": func() {
 		t := topic("pull")
 		p := sender(t)
-		for i := 0; i < 32; i++ {
+		for i := range 32 {
 			send(p, text(t, i))
 		}
 		c := Get(rmq.NewPullConsumer(consumer.WithNsResolver(resolver()), consumer.WithGroupName(t), consumer.WithInstance("c"+t), consumer.WithCredentials(keys)))
@@ -307,7 +307,7 @@ var checks = map[string]func(){
 		config := &primitive.TraceConfig{Access: primitive.Local, Resolver: resolver(), Credentials: keys, GroupName: "trace"}
 		id := send(sender(t, producer.WithTrace(config)), text(t, 1)).MsgID
 		b := listen("read"+t, "RMQ_SYS_TRACE_TOPIC", every, nil, fromFirst)
-		for i := 0; i < 40; i++ {
+		for range 40 {
 			time.Sleep(time.Second)
 			b.Lock()
 			all := b.all
@@ -344,13 +344,8 @@ func main() {
 	Get(administrator.GetAllSubscriptionGroup(ctx, leaders[0], 10*time.Second))
 	var all sync.WaitGroup
 	for name, run := range checks {
-		name, run := name, run
-		all.Add(1)
 		time.Sleep(200 * time.Millisecond)
-		go func() {
-			defer all.Done()
-			Check(name, run)
-		}()
+		all.Go(func() { Check(name, run) })
 	}
 	all.Wait()
 }

@@ -61,10 +61,8 @@ func main() {
 	Check("lock", func() {
 		var all sync.WaitGroup
 		count := 0
-		for i := 0; i < 4; i++ {
-			all.Add(1)
-			go func() {
-				defer all.Done()
+		for range 4 {
+			all.Go(func() {
 				lock := zk.NewLock(connect(), "/go/lock", open)
 				for j := 0; j < 25 && lock.Lock() == nil; j++ {
 					n := count
@@ -72,7 +70,7 @@ func main() {
 					count = n + 1
 					lock.Unlock()
 				}
-			}()
+			})
 		}
 		all.Wait()
 		Expect(count == 100, count)
@@ -89,14 +87,14 @@ func main() {
 	})
 	Check("watches-after-a-leader-kill", func() {
 		var watches []<-chan zk.Event
-		for i := 0; i < 9; i++ {
+		for range 9 {
 			_, _, events, err := connect().GetW("/go")
 			Must(err)
 			watches = append(watches, events)
 		}
 		id := c.SessionID()
 		Request("restart-leader")
-		for i := 0; i < 30; i++ {
+		for range 30 {
 			time.Sleep(500 * time.Millisecond)
 			if _, err := c.Set("/go", nil, -1); err == nil {
 				break
