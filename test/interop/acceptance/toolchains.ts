@@ -25,7 +25,7 @@ function requireProgram(name: string): void {
 export const java: Toolchain = (folder) => {
   const classPath = requireJava(`${root}/${folder}`, [`${root}/Harness.java`]);
   return async (directory) => [
-    ...["java", "-Xmx512m", ...shortLivedJvm, "-Dfile.encoding=UTF-8", `-Duser.home=${directory}`],
+    ...["java", "-Xmx512m", ...shortLivedJvm, `-Duser.home=${directory}`],
     ...["-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", classPath()],
   ];
 };
@@ -48,7 +48,7 @@ export const python: Toolchain = (folder) => {
     const [cwd, packages] = [path.join(projectRoot, root, folder), path.join(directory, "packages")];
     await run("python3", ["-m", "pip", "install", "--target", packages, "-r", "requirements.txt"], { cwd });
     // A version manager's wrapper may not work with another home directory.
-    const { stdout } = await run("python3", ["-c", "import sys; print(sys.executable)"]);
+    const { stdout } = await run("python3", ["-c", "import sys; print(sys.executable)"], { cwd });
     return ["env", `PYTHONPATH=${packages}`, stdout.trim(), path.join(cwd, "checks.py")];
   };
 };
