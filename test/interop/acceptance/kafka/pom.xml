@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Apache Kafka's broker and clients. This file only lists libraries; Maven builds nothing from it. -->
+  <!-- Apache Kafka's broker and clients; 3.9 is the last release line that uses ZooKeeper. This file only lists libraries; Maven builds nothing from it. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>quorumlog</groupId>
   <artifactId>acceptance-kafka</artifactId>
@@ -8,12 +8,17 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka_2.13</artifactId>
-      <version>3.9.1</version>
+      <version>3.9.2</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

@@ -4,16 +4,27 @@
   <groupId>quorumlog</groupId>
   <artifactId>acceptance-rocketmq-spring</artifactId>
   <version>1</version>
+  <!-- The starter is built with Spring Boot 2.7, whose libraries Maven would otherwise select. -->
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>org.springframework.boot</groupId>
+        <artifactId>spring-boot-dependencies</artifactId>
+        <version>4.2.1</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-json</artifactId>
-      <version>2.7.18</version>
     </dependency>
     <dependency>
       <groupId>org.apache.rocketmq</groupId>
       <artifactId>rocketmq-spring-boot-starter</artifactId>
-      <version>2.3.4</version>
+      <version>2.3.6</version>
     </dependency>
     <!-- In the starter's client, 5.3.2, a synchronous request() times out as soon as its send succeeds. -->
     <dependency>
