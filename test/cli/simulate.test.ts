@@ -39,7 +39,7 @@ describe("simulate @slow", function () {
   });
 
   it("reports the lowest failing seed, even if a higher one fails first", async () => {
-    const { promise, resolve } = withResolvers();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const check = async (_: unknown, { seed }: { seed: number }) => {
       if (seed === 1) await promise;
       else setImmediate(resolve);
@@ -179,11 +179,3 @@ describe("simulate @slow", function () {
     await assert.rejects(run({ signal }), { name: "TimeoutError" });
   });
 });
-
-function withResolvers(): { promise: Promise<void>; resolve: () => void } {
-  let resolve = (): void => undefined;
-  const promise = new Promise<void>((settle) => {
-    resolve = settle;
-  });
-  return { promise, resolve };
-}

@@ -1,12 +1,9 @@
 /** The process that runs one seed of a scenario per message. */
 
-import { tuneCompiler } from "#cli/sim/engine";
 import type { Scenario } from "#sim/engine/scenario";
 import { checkerName } from "#sim/faults/released-names";
 import { runSeed } from "#sim/run-seed";
 import type { Counts, ScenarioAction } from "./step.ts";
-
-tuneCompiler(1);
 
 process.on("message", async ({ scenario: name, seed }: ScenarioAction) => {
   const exported: Scenario[] = Object.values(await import(`#scenarios/${name}`));

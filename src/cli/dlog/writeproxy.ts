@@ -33,7 +33,6 @@ export async function runWriteProxy(
     const settings = loadProxySettings(file);
     return {
       logLevel: settings.logLevel,
-      hasBurstsOfColdCode: true,
       create: (logger) => new ProxyServer(settings, options, logger),
     };
   });

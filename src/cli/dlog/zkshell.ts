@@ -113,7 +113,7 @@ async function repl(shell: Shell): Promise<number> {
     terminal,
     completer: (line: string) => [commandNames.filter((name) => name.startsWith(line)), line],
   });
-  // The input can end while a command runs. Since Node.js 24, a prompt after that throws.
+  // The input can end while a command runs, and a prompt after that throws.
   let isOpen = true;
   lines.once("close", () => {
     isOpen = false;

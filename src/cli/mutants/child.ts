@@ -5,7 +5,6 @@ import { scenarios } from "#scenarios/index";
 import { limitRuns } from "../../prod/base/cpu-limit.ts";
 import { tuneGarbageCollection } from "../../prod/service/garbage-collection.ts";
 import { runSeed } from "../../sim/run-seed.ts";
-import { tuneCompiler } from "../sim/engine.ts";
 
 /** A run that uses more CPU time than this has hung: a normal one takes a few seconds. */
 const runSecondsMax = 60;
@@ -25,8 +24,6 @@ function outcomeOf({ scenario: name, seed, assertions }: TrialRun): TrialOutcome
   return { kind: "detected", checker, verdict, message: violation?.message ?? "" };
 }
 
-// Each mutant and scenario makes V8 optimize some functions again, as in a first run.
-tuneCompiler(1);
 tuneGarbageCollection();
 const runBegins = limitRuns(runSecondsMax);
 

@@ -8,7 +8,6 @@ import type { SimArguments, SimPlan } from "./sim-args.ts";
 export interface SeedRequest {
   readonly plan: SimPlan;
   readonly seed: number;
-  readonly seedsPerWorker: number;
 }
 
 /**
@@ -52,7 +51,6 @@ async function ask<Response>(worker: SeedWorker, request: SeedRequest | "coverag
 }
 
 function* seedRequests(batches: readonly SimArguments[]): Generator<SeedRequest> {
-  for (const { plan, firstSeed, lastSeed, jobs } of batches)
-    for (let seed = firstSeed; seed <= lastSeed; seed++)
-      yield { plan, seed, seedsPerWorker: (lastSeed - firstSeed + 1) / jobs };
+  for (const { plan, firstSeed, lastSeed } of batches)
+    for (let seed = firstSeed; seed <= lastSeed; seed++) yield { plan, seed };
 }

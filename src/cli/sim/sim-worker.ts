@@ -1,5 +1,4 @@
 /** The process that runs one seed per message, and responds with its result or with an error. */
-import { tuneCompiler } from "./engine.ts";
 import type { SeedRequest } from "./seed-workers.ts";
 import { runOptionsOf } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
@@ -9,8 +8,7 @@ const simulations = new Map<string, Simulation>();
 const respond = (response: unknown): void => void process.send?.(response, () => undefined);
 const fail = (error: unknown): void => respond(error instanceof Error ? error : new Error(String(error)));
 
-async function run({ plan, seed, seedsPerWorker }: SeedRequest): Promise<unknown> {
-  if (simulations.size === 0) tuneCompiler(seedsPerWorker);
+async function run({ plan, seed }: SeedRequest): Promise<unknown> {
   const simulation = simulations.get(plan.scenario) ?? (await findSimulation(plan.scenario));
   simulations.set(plan.scenario, simulation);
   return simulateSeed(simulation, seed, { run: runOptionsOf(plan), checkDeterminism: plan.checkDeterminism });

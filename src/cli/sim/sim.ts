@@ -2,7 +2,6 @@ import { Command, CommanderError } from "commander";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { nodeCounts } from "../../sim/engine/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
-import { tuneCompiler } from "./engine.ts";
 import {
   defaultScenario,
   defaultShrinkRuns,
@@ -98,7 +97,6 @@ async function simulate(options: RawSimOptions): Promise<number> {
       return (await measureCoverage(options, interrupt)) ?? interrupt.exitCode;
     }
     const args = await parseSimArguments(options);
-    tuneCompiler((args.lastSeed - args.firstSeed + 1) / args.jobs);
     const run = args.many
       ? (await import("./sim-batch.ts")).simulateMany
       : (await import("./sim-single.ts")).simulateOne;

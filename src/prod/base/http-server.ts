@@ -1,8 +1,8 @@
 import type { RequestListener, Server, ServerOptions } from "node:http";
 
 /**
- * `createServer` of `node:http`. An `import` of that module evaluates all its lazy exports. From Node.js 22 on
- * they include `WebSocket`, which loads the whole implementation of `fetch` and takes about 4 MiB.
+ * `createServer` of `node:http`. An `import` of that module evaluates all its lazy exports. They include
+ * `WebSocket`, which loads the whole implementation of `fetch` and takes about 4 MiB.
  */
 export function createHttpServer(options: ServerOptions, serve: RequestListener): Server {
   return process.getBuiltinModule("node:http").createServer(options, serve);

@@ -202,11 +202,6 @@ export function descriptorDirectory(): string {
 
 // Processes
 
-/** Relative to the root of an installation of Node.js. */
-export function nodeExecutable(): string {
-  return isWindows() ? "node.exe" : "bin/node";
-}
-
 /** What a server receives from its parent instead of SIGTERM. */
 export const stopMessage = "quorumlog:stop";
 

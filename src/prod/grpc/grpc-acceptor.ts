@@ -242,7 +242,7 @@ function refuse(stream: Stream, { code, text, trailers }: Refusal, mustClose: bo
     },
     { endStream: true },
   );
-  // In the same turn, Node.js 26 would send the reset and drop the response.
+  // In the same turn, Node.js would send the reset and drop the response.
   setImmediate(() => stream.close(http2.constants.NGHTTP2_NO_ERROR));
   if (mustClose && session !== undefined) closeSession(session, closeMsMax, true);
 }

@@ -5,7 +5,6 @@ import { stopMessage } from "../base/platform.ts";
 import { tuneGarbageCollection } from "./garbage-collection.ts";
 import { LogFile, logFileVariable } from "./log-file.ts";
 import { makeLogger } from "./logging.ts";
-import { optimizeSooner } from "./optimizer.ts";
 import { onRotateSignal } from "./rotate-signals.ts";
 import { boundVariable, notifyParent } from "./server-message.ts";
 import { exitBySignal, forceExitAfter, onStopSignal, threadsIdle } from "./stop-signals.ts";
@@ -35,11 +34,6 @@ export interface ServicePlan {
   readonly drainSeconds?: number;
   /** Stop when the parent process exits, even if it did not set `boundVariable`. */
   readonly stopsWithParent?: boolean;
-  /**
-   * It must be fast in code that it seldom runs, as a write proxy is in a takeover. Compiling that code early would
-   * take more CPU time than running it.
-   */
-  readonly hasBurstsOfColdCode?: boolean;
   /** @param logFile set if the log is a file. It is opened once the service has started. */
   create(logger: Logger, logFile: LogFile | undefined): Service;
 }
@@ -60,7 +54,6 @@ export async function runUntilStopped(plan: ServicePlan): Promise<number> {
     stopTimeoutMs = Math.max(stopTimeoutMsDefault, drainSeconds * 1_000 + closeMsMax),
   } = plan;
   tuneGarbageCollection();
-  if (plan.hasBurstsOfColdCode !== true) optimizeSooner();
   // By default the resolver waits five seconds for an unresponsive DNS server, on every lookup, before trying
   // the next.
   process.env["RES_OPTIONS"] ??= "timeout:1 attempts:2";

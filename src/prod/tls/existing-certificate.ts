@@ -1,5 +1,3 @@
-// In Node.js 20, calling `toLegacyObject` before this module is loaded leaves it without `createSecureContext`.
-import "node:tls";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import * as net from "node:net";

@@ -103,8 +103,7 @@ function connected({ address, dial: secured }: DialledOptions): net.Socket {
     secured === undefined
       ? net.connect(to)
       : secured.context.connect({ ...to, ...tlsOptions(secured, address) });
-  // `tls.connect` in Node.js 20 and 22 ignores the `noDelay` option, and small frames would be delayed by 40
-  // ms.
+  // Otherwise small frames would be delayed by 40 ms.
   return socket.once("connect", () => socket.setNoDelay(true));
 }
 

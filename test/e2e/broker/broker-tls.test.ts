@@ -7,9 +7,8 @@ import { guideShell } from "../support/guide-shell.ts";
 
 /** Not a loopback address. */
 const host = "10.9.8.7";
+/** `@grpc/grpc-js` cannot use TLS with an IP address. */
 const proxyName = "proxy.test";
-/** On later versions of Node.js, `@grpc/grpc-js` cannot use TLS with an IP address. */
-const proxyHost = Number.parseInt(process.versions.node, 10) <= 24 ? host : proxyName;
 
 describe("e2e: brokers on a non-loopback address", function () {
   this.timeout(300_000);
@@ -68,7 +67,7 @@ describe("e2e: brokers on a non-loopback address", function () {
     );
     const program = path.join(projectRoot, "test/e2e/broker/spread.mjs");
     const client = `HOME=$PWD GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=certs/ca.pem node ${program}`;
-    const output = await type(`${client} 3 Secret ${proxyHost}:8081 tls 2> complained.txt | tail -n 1`);
+    const output = await type(`${client} 3 Secret ${proxyName}:8081 tls 2> complained.txt | tail -n 1`);
     expect(JSON.parse(output)).to.deep.equal({ sent: ["message 0", "message 1", "message 2"], faults: [] });
     expect(await type(`${admin} consumeMessage -t Secret ${names}`)).to.contain("BODY: message 2");
   });
