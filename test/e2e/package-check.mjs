@@ -225,8 +225,8 @@ function checkTestRunners() {
   };
   write("package.json", "{}");
   const tarball = fs.readdirSync(folder).find((name) => name.endsWith(".tgz"));
-  const jest = ["jest@30", "@babel/preset-env@7", "babel-plugin-transform-import-meta@2"];
-  const packages = [`../${tarball}`, ...jest, "mocha@12", "vitest@4"];
+  const jest = ["jest@30", "@babel/preset-env@8", "babel-plugin-transform-import-meta@3"];
+  const packages = [`../${tarball}`, ...jest, "mocha@12", "vitest@5"];
   run("npm install jest mocha vitest", "npm", ["install", "--no-audit", "--no-fund", ...packages], {
     cwd: where,
   });

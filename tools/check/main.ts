@@ -37,7 +37,7 @@ function define(finish: Finish): Command {
   command("check")
     .description("Runs what a change can affect, and remembers what has passed.")
     .option("--all", "every suite except the long tests with third-party software")
-    .option("--release", "also those tests, every mutant, and `npm test` on every version of Node.js")
+    .option("--release", "also those tests, `test:backends` and every mutant")
     .option("--list", "print what would run and why")
     .addOption(new Option("--json", "print that list as JSON").implies({ list: true }))
     .option("--force", "run steps even if they have passed or are not affected")

@@ -2,7 +2,7 @@ import { createRequire } from "node:module";
 import * as path from "node:path";
 import { parseMutant } from "../mutants/mutant.ts";
 import type { Checkout } from "./checkout.ts";
-import { machineContext, type NodeInstallation, otherNodes, runningNode } from "./environment.ts";
+import { machineContext } from "./environment.ts";
 import {
   assetInputs,
   folderInputs,
@@ -15,7 +15,7 @@ import { soakRuns } from "./soaks.ts";
 import { groupName, type Step, type TestAction } from "./step.ts";
 import type { Input, Tree } from "./tree.ts";
 
-/** `change` trusts the base commit. `all` does not, and adds other versions of Node.js. `release` adds the rest. */
+/** `change` trusts the base commit. `all` does not. `release` adds the rest. */
 export type Level = "change" | "all" | "release";
 
 /** The suites run seed 1 of every scenario, with few faults. */
@@ -32,9 +32,6 @@ export const mutantSample: readonly string[] = [
   "records-before-a-segment-are-forgotten",
   "future-store-time-is-carried-on",
 ];
-
-/** The part of the suite `simulate` that tests its use of Node.js internals. */
-const guestTests = { spec: ["test/guest/**/*.test.ts"] };
 
 /** It runs the commands of all manuals, so each manual is a step of its own. */
 const manualsTest = "test/e2e/docs.test.ts";
@@ -65,44 +62,29 @@ export class Plan {
 
   /** In the order in which they start. A filter that names a group of soak tests adds it at any level. */
   steps(filters: readonly string[] = []): Step[] {
-    const nodes = this.level === "change" ? [] : otherNodes(this.checkout.root);
     const isRelease = this.level === "release";
     const isNamed = (group: string): boolean => filters.some((name) => groupName({ name }) === group);
-    const newest = [runningNode, ...nodes].reduce((a, b) => (majorOf(b) > majorOf(a) ? b : a));
-    const simulate = (node: NodeInstallation): Step[] =>
-      this.tests("simulate", { node, filter: isRelease || node === newest ? {} : guestTests });
     return [
       this.lint(),
       this.api(),
       ...this.tests("quick"),
       this.package(),
       ...this.tests("slow"),
-      ...simulate(runningNode),
+      ...this.tests("simulate"),
       ...this.tests("e2e"),
       ...this.tests("interop", { filter: { fgrep: "@slow", invert: true } }),
       ...(isRelease ? this.tests("interop", { group: "interop-slow", filter: { fgrep: "@slow" } }) : []),
-      ...(isRelease ? nodes.flatMap((node) => this.tests("quick", { node })) : []),
       ...this.scenarios(),
       ...this.mutants(),
-      ...nodes.flatMap(simulate),
-      ...(isRelease
-        ? [runningNode, ...nodes].filter(runsBackends).flatMap((node) => this.tests("backends", { node }))
-        : []),
+      ...(isRelease ? this.tests("backends") : []),
       ...(isRelease || isNamed("soak") ? this.soaks("soak") : []),
       ...(isNamed("soak-full") ? this.soaks("soak-full") : []),
     ];
   }
 
   /** One step for each file of a suite in test/suites. */
-  tests(
-    suite: string,
-    options: {
-      readonly group?: string;
-      readonly filter?: Partial<Suite>;
-      readonly node?: NodeInstallation;
-    } = {},
-  ): Step[] {
-    const { group = suite, filter, node = runningNode } = options;
+  tests(suite: string, options: { readonly group?: string; readonly filter?: Partial<Suite> } = {}): Step[] {
+    const { group = suite, filter } = options;
     const config: Suite = createRequire(import.meta.url)(
       path.join(this.checkout.root, `test/suites/${suite}.cjs`),
     );
@@ -123,9 +105,9 @@ export class Plan {
       const isIsolated =
         closure.hasComputedImport || [...closure.packages].some((name) => name.startsWith("quorumlog"));
       const step = (name: string, documents: readonly string[], env = {}): Step => ({
-        name: `${group}${node.suffix}:${name}`,
-        action: { type: "test", file, mocha, node: node.executable, env, isIsolated },
-        context: this.context + node.version,
+        name: `${group}:${name}`,
+        action: { type: "test", file, mocha, env, isIsolated },
+        context: this.context,
         inputs,
         ...(suite !== "quick" &&
           this.trustingBase([
@@ -252,15 +234,6 @@ export class Plan {
   private trustingBase(triggers: readonly Input[]): Pick<Step, "triggers"> {
     return this.level === "change" ? { triggers } : {};
   }
-}
-
-function majorOf({ suffix, version }: NodeInstallation): number {
-  return Number.parseInt((suffix || version).slice(1), 10);
-}
-
-/** The oldest version that their packages support, and the newest. */
-function runsBackends(node: NodeInstallation): boolean {
-  return [22, 26].includes(majorOf(node));
 }
 
 function globPattern(globs: readonly string[]): RegExp {

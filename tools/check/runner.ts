@@ -3,7 +3,7 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { quoted, withVariable } from "#prod/base/platform";
+import { withVariable } from "#prod/base/platform";
 import { WorkerExit, WorkerProcess } from "#prod/base/worker-pool";
 import type { MutantsReport } from "../mutants/result.ts";
 import { runNode } from "../mutants/run-node.ts";
@@ -102,8 +102,6 @@ export class Runner {
   }
 
   private async runTest(action: TestAction, inputs: Step["inputs"]): Promise<Outcome> {
-    if (!fs.existsSync(action.node))
-      return singleOutcome(false, `${action.node} is missing. Run .ci/install, or unpack Node.js there.`);
     if (action.isIsolated || this.worker?.testFiles.has(action.file)) await this.retire();
     const worker = await this.workerFor(action);
     worker.testFiles.add(action.file);
@@ -112,7 +110,9 @@ export class Runner {
     // A module may keep what it has read or started, so later tests in this process inherit these inputs.
     for (const input of observedInputs(this.options.checkout.tree, trace, inputs)) worker.observed.add(input);
     const observed = [...worker.observed];
-    const hasStartedNode = trace.some(([access, program]) => access === "spawn" && program === action.node);
+    const hasStartedNode = trace.some(
+      ([access, program]) => access === "spawn" && program === process.execPath,
+    );
     const changesOften = observed.some((input) => !/^exists:|^\w+:(test\/golden|conf)\//.test(input));
     if (changesOften || hasStartedNode || outcome.failed > 0) await this.retire();
     const seesImports = trace.some(([, file]) => file === action.file);
@@ -146,7 +146,7 @@ export class Runner {
   }
 
   private async workerFor(action: TestAction | ScenarioAction): Promise<Worker> {
-    const kind = action.type === "test" ? JSON.stringify([action.node, action.env]) : action.type;
+    const kind = action.type === "test" ? JSON.stringify(action.env) : action.type;
     if (this.worker?.kind === kind && this.worker.child.isAlive) return this.worker;
     await this.retire();
     const { root } = this.options.checkout;
@@ -159,12 +159,11 @@ export class Runner {
       stdio: ["ignore", descriptor, descriptor, "ipc"],
       execArgv: [],
       ...(action.type === "test" && {
-        execPath: action.node,
         execArgv: action.mocha["node-option"].map((option) => `--${option}`),
         env: {
           ...process.env,
           ...action.env,
-          PATH: searchPath(root, action.node),
+          PATH: searchPath(root),
           MOCHA_WORKER_ID: `${this.options.number}`,
           NODE_OPTIONS: tracer.nodeOptions,
         },
@@ -203,12 +202,10 @@ export class Runner {
 export function replayCommand(action: Action): string {
   switch (action.type) {
     case "test": {
-      const { file, env, node, mocha } = action;
-      const program =
-        node === process.execPath ? "npx mocha" : `${quoted(node)} node_modules/mocha/bin/mocha.js`;
+      const { file, env, mocha } = action;
       const filter =
         mocha.fgrep === undefined ? "" : ` --fgrep "${mocha.fgrep}"${mocha.invert ? " --invert" : ""}`;
-      const command = `${program} ${file} --timeout ${mocha.timeout}${filter}`;
+      const command = `npx mocha ${file} --timeout ${mocha.timeout}${filter}`;
       return Object.entries(env).reduce((line, [name, value]) => withVariable(name, value, line), command);
     }
     case "scenario":

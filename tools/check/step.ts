@@ -11,8 +11,6 @@ export interface TestAction {
     readonly fgrep?: string;
     readonly invert?: boolean;
   };
-  /** The executable of Node.js. */
-  readonly node: string;
   readonly env: Readonly<Record<string, string>>;
   /** Needs a process in which no other test has run. */
   readonly isIsolated: boolean;
