@@ -1,3 +1,5 @@
+// Calling `toLegacyObject` before this module is loaded leaves it without `createSecureContext`.
+import "node:tls";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import * as net from "node:net";
