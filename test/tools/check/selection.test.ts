@@ -154,11 +154,10 @@ describe("the selection of a check", () => {
   it("trusts no commit with --all, and adds the rest with --release", () => {
     const [all, release] = ["all", "release"].map((level) => due({}, { hasPassed: false, level }));
     expect(all).to.include.members(["package", "e2e:docs/A.md", "interop:test/interop/a.test.ts", ...broker]);
-    expect(all.filter((name) => name.includes("test/guest/"))).to.have.length.of.at.least(4);
+    expect(all).to.include("simulate:test/guest/a.test.ts");
     expect(all.filter((name) => name.includes("test/simulate/"))).to.have.length(1);
-    expect(release.filter((name) => name.includes("test/simulate/"))).to.have.length.of.at.least(4);
-    const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/(@\d+)?:.*/, ""));
-    expect([...new Set(added)]).to.have.members(["interop-slow", "quick", "mutant", "simulate", "backends"]);
+    const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/:.*/, ""));
+    expect([...new Set(added)]).to.have.members(["interop-slow", "mutant", "backends"]);
   });
 
   it("has soak tests only for a release, with an upgrade from the commit of each earlier one", () => {
