@@ -58,6 +58,7 @@ import { minority } from "./minority.ts";
 import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
 import { program } from "./program.ts";
+import { programUpgrade } from "./program-upgrade.ts";
 import { readonly } from "./readonly.ts";
 import { replaceDisks } from "./replace-disks.ts";
 import { restore } from "./restore.ts";
@@ -108,6 +109,7 @@ export const scenarios: readonly Scenario[] = [
   unequalMembers,
   store,
   program,
+  programUpgrade,
   events,
   metadata,
   metadataObservers,

@@ -3,22 +3,21 @@ import type { Scenario } from "#sim/engine/scenario";
 import { regimeNames } from "#sim/faults/regimes";
 import { Documents, drawCommand } from "#sim/models/log/program/documents";
 import { DocumentsModel } from "#sim/models/log/program/documents-model";
-import { simulateProgram } from "#sim/models/log/program/simulate-program";
+import { type ProgramPlan, simulateProgram } from "#sim/models/log/program/simulate-program";
 
-const base = simulateProgram(
-  {
-    application: () => new Documents(),
-    reference: () => new DocumentsModel(),
-    command: drawCommand,
-    wrong: (documents) => documents.query(),
-  },
-  {
-    name: "program",
-    summary: "programs apply each command once, with one outcome",
-    duration: 30 * second,
-    reaches: ["retry-deduplicated"],
-  },
-);
+export const documentsPlan: ProgramPlan<Documents> = {
+  application: () => new Documents(),
+  reference: () => new DocumentsModel(),
+  command: drawCommand,
+  wrong: (documents) => documents.query(),
+};
+
+const base = simulateProgram(documentsPlan, {
+  name: "program",
+  summary: "programs apply each command once, with one outcome",
+  duration: 30 * second,
+  reaches: ["retry-deduplicated"],
+});
 
 /**
  * Nodes that run a program crash and are partitioned, and some restart from a snapshot of many chunks. Every

@@ -206,7 +206,7 @@ describe("e2e: members that lack retained entries", function () {
 
     const [{ advice }] = await problems();
     const [, command, last] = /`quorumlog (log accept-loss (\d+))`/.exec(advice);
-    const accepted = await quorumlog([...command.split(" "), "--peers", cluster.peers, "--json"]);
+    const accepted = await quorumlog([...command.split(" "), "--yes", "--peers", cluster.peers, "--json"]);
     expect(JSON.parse(accepted.stdout.toString())).to.deep.equal({ first: Number(last) + 1 });
     await until("a healthy group", async () => (await problems()).length === 0);
     expect((await client.get(retained.at(-1))).data).to.have.length(16_384);

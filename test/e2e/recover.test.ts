@@ -41,7 +41,7 @@ describe("e2e: a backup of a log whose oldest entries were deleted", function ()
     const append = (): Promise<unknown> =>
       client.appendBatch(Array.from({ length: 20 }, () => "x".repeat(16_384)));
     for (let count = 0; count < 20; count++) await append();
-    const trim = ["log", "trim", "--before", "100000", "--peers", cluster.peers, "--json"];
+    const trim = ["log", "trim", "--yes", "--before", "100000", "--peers", cluster.peers, "--json"];
     const trimmed = await quorumlog(trim);
     expect(trimmed.code, trimmed.stderr).to.equal(0);
     await append();

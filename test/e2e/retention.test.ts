@@ -37,7 +37,16 @@ describe("e2e: a log whose oldest entries are deleted", function () {
     // There is no snapshot yet. One is taken after the last entry, and is usable because every earlier entry
     // may be deleted.
     const before = String((indexes.at(-1) ?? 0) + 1_000);
-    const trimmed = await quorumlog(["log", "trim", "--before", before, "--peers", cluster.peers, "--json"]);
+    const trimmed = await quorumlog([
+      "log",
+      "trim",
+      "--yes",
+      "--before",
+      before,
+      "--peers",
+      cluster.peers,
+      "--json",
+    ]);
     expect(trimmed.code, trimmed.stderr).to.equal(0);
     const fault = await client.get(0).catch((error: LogError) => error);
     expect(fault).to.include({ code: "index-below-start" });

@@ -81,7 +81,7 @@ describe("two participants and an observer, listed in a dynamic configuration fi
     const peer = /=([\d.]+:\d+)/.exec(lines[0])?.[1] ?? "";
     for (const command of [
       ["append", "--data", "hello"],
-      ["trim", "--before", "1"],
+      ["trim", "--yes", "--before", "1"],
     ]) {
       const args = ["log", ...command, "--group", "metadata", "--peers", peer];
       const { stderr } = spawnSync(process.execPath, [compiledProgram("quorumlog"), ...args]);

@@ -119,7 +119,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/commitlog/",
     "src/core/client/",
   ],
-  "src/core/program/": ["src/core/program/", "src/core/base/", "src/core/commitlog/"],
+  "src/core/program/": [
+    "src/core/program/",
+    "src/core/base/",
+    "src/core/commitlog/",
+    "src/core/storage/format/",
+  ],
   "src/core/events/": ["src/core/events/", "src/core/base/", "src/core/commitlog/", "src/core/program/"],
   "src/core/ledger/": ["src/core/ledger/", "src/core/base/", "src/core/io/"],
   "src/core/stream/": [

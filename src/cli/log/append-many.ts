@@ -1,10 +1,12 @@
 import { addAbortSignal, type Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
 import { InputError } from "../../prod/base/command-fault.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { ProgressLine } from "../../prod/base/progress-line.ts";
 import type { LogClient } from "../../prod/index.ts";
 import type { LogRequest } from "./log-options.ts";
+import { dataFields, isRefusal } from "./log-output.ts";
 
 /**
  * Appends the entries of an input, in order, and prints their indexes.
@@ -21,13 +23,21 @@ export async function appendMany(
   const since = performance.now();
   const line = new ProgressLine();
   let entries = 0;
+  let refused = 0;
+  let firstRefusal: string | undefined;
   let first: number | null = null;
   let last: number | null = null;
   try {
-    for await (const { index } of client.appendAll(entriesOf(addAbortSignal(signal, input)), { signal })) {
+    for await (const { index, outcome } of client.appendAll(entriesOf(addAbortSignal(signal, input)), {
+      signal,
+    })) {
       entries += 1;
       first ??= index;
       last = index;
+      if (isRefusal(outcome)) {
+        refused += 1;
+        firstRefusal ??= `entry ${entries} of the input, at index ${index}: ${escapeControls(dataFields(outcome as Uint8Array).data)}`;
+      }
       line.showOnTerminal(
         () => `${entries} entries, ${Math.round((entries * 1_000) / (performance.now() - since))}/s`,
       );
@@ -48,7 +58,9 @@ export async function appendMany(
   }
   const where = entries === 0 ? "" : `, index ${first} to ${last}`;
   process.stdout.write(
-    `${json ? JSON.stringify({ entries, first, last }) : `appended ${entries} entries${where}`}\n`,
+    `${json ? JSON.stringify({ entries, first, last, ...(refused > 0 && { refused }) }) : `appended ${entries} entries${where}`}\n`,
   );
-  return exitCodes.ok;
+  if (refused === 0) return exitCodes.ok;
+  process.stderr.write(`The log's program refused ${refused} of them. The first is ${firstRefusal}\n`);
+  return exitCodes.failed;
 }

@@ -34,8 +34,13 @@ export type LogRequest =
   | (CommonOptions & { readonly command: "load" })
   | (CommonOptions & { readonly command: "status" })
   | (CommonOptions & { readonly command: "transfer"; readonly to: string })
-  | (CommonOptions & { readonly command: "trim"; readonly before: number })
-  | (CommonOptions & { readonly command: "accept-loss"; readonly last: number; readonly force: boolean })
+  | (CommonOptions & { readonly command: "trim"; readonly before: number; readonly yes: boolean })
+  | (CommonOptions & {
+      readonly command: "accept-loss";
+      readonly last: number;
+      readonly force: boolean;
+      readonly yes: boolean;
+    })
   | (CommonOptions & { readonly command: "members" })
   | (CommonOptions & { readonly command: "add"; readonly node: string; readonly address: string })
   | (CommonOptions & { readonly command: "remove"; readonly node: string })
@@ -162,9 +167,11 @@ export function logProgram(take: (request: LogRequest) => void = () => undefined
     )
     .option("--count <n>", "stop after n entries", wholeNumber(1))
     .option("-f, --follow", "wait for new entries")
+    .option("--outcomes", "include the commands that the log's program refused, and mark them")
+    .addOption(new Option("--raw", "include refused commands without marking them").conflicts("outcomes"))
     .action((values: Values & Partial<TailRequest>, command: Command) => {
-      const { from, last, count, follow = false } = values;
-      take({ command: "tail", from, last, count, follow, ...common(values, command) });
+      const { from, last, count, follow = false, outcomes = false, raw = false } = values;
+      take({ command: "tail", from, last, count, follow, outcomes, raw, ...common(values, command) });
     });
   define(
     program,
@@ -211,8 +218,9 @@ function defineOperations(program: Command, take: (request: LogRequest) => void)
 
   define(program, "trim", "Permanently delete entries, up to the latest snapshot before an index.")
     .requiredOption("--before <n>", "the first index to keep", indexOf)
-    .action((values: Values & { before: number }, command: Command) => {
-      take({ command: "trim", before: values.before, ...common(values, command) });
+    .option("-y, --yes", "do not ask for confirmation")
+    .action((values: Values & { before: number; yes?: true }, command: Command) => {
+      take({ command: "trim", before: values.before, yes: values.yes === true, ...common(values, command) });
     });
 
   define(program, "accept-loss", "Let the log begin after entries that no member has.")
@@ -220,8 +228,10 @@ function defineOperations(program: Command, take: (request: LogRequest) => void)
       new Argument("<last>", "the last lost index, as `quorumlog status` shows it").argParser(indexOf),
     )
     .option("--force", "even if a member does not respond, or earlier entries still exist; all are deleted")
-    .action((last: number, values: Values & { force?: true }, command: Command) => {
-      take({ command: "accept-loss", last, force: values.force === true, ...common(values, command) });
+    .option("-y, --yes", "do not ask for confirmation")
+    .action((last: number, values: Values & { force?: true; yes?: true }, command: Command) => {
+      const { force = false, yes = false } = values;
+      take({ command: "accept-loss", last, force, yes, ...common(values, command) });
     });
 
   define(program, "members", "Show the group's voters and learners.").action(

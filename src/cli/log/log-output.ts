@@ -40,16 +40,23 @@ export function dataFields(data: Uint8Array): { readonly data: string; readonly 
   }
 }
 
-export function entryJson({ index, term, data }: LogEntry): string {
-  return JSON.stringify({ index, term, ...dataFields(data) });
+export function entryJson({ index, term, data, refused }: LogEntry): string {
+  return JSON.stringify({ index, term, ...dataFields(data), refused });
 }
 
 /** One entry as a human-readable line, with control characters escaped. */
-export function entryLine({ index, term, data }: LogEntry): string {
+export function entryLine({ index, term, data, refused }: LogEntry): string {
   const { data: text, encoding } = dataFields(data);
   const shown = encoding === undefined ? escapeControls(text) : `base64:${text}`;
-  return `${String(index).padStart(8)}  term ${term}  ${shown}`;
+  return `${String(index).padStart(8)}  term ${term}  ${refused === true ? "refused  " : ""}${shown}`;
 }
+
+/** Whether an outcome is the refusal of a `Program` or of the event store. Other applications may return any bytes. */
+export function isRefusal(outcome: Uint8Array | undefined): boolean {
+  return outcome !== undefined && refusalStart.every((byte, at) => outcome[at] === byte);
+}
+
+const refusalStart = new TextEncoder().encode('{"refused":');
 
 /** Advice for a group that restarting its nodes cannot bring back. */
 export const recoveryHint =

@@ -14,21 +14,30 @@ export interface TailRequest {
   /** Stop after this many entries. */
   readonly count: number | undefined;
   readonly follow: boolean;
+  /** As in `TailOptions`. */
+  readonly outcomes: boolean;
+  readonly raw: boolean;
   readonly json: boolean;
 }
 
 /** `quorumlog log tail`. @returns the exit code. */
 export async function tail(client: LogClient, request: TailRequest, signal: AbortSignal): Promise<number> {
-  const { last, count = Number.POSITIVE_INFINITY, follow, json } = request;
+  const { last, count = Number.POSITIVE_INFINITY, follow, outcomes, raw, json } = request;
   let { from } = request;
-  if (last !== undefined) from = await startOfLast(client, last, { signal });
+  if (last !== undefined) from = await startOfLast(client, last, { signal }, { outcomes, raw });
   // A tail survives any later outage, but an unreachable group at the start is probably a mistake.
   else if (follow) await client.readIndex({ signal });
   const finished = new AbortController();
   if (follow) void reportOutages(client, AbortSignal.any([signal, finished.signal]));
   let printed = 0;
   try {
-    for await (const entry of client.tail({ ...(from !== undefined && { from }), follow, signal })) {
+    for await (const entry of client.tail({
+      ...(from !== undefined && { from }),
+      follow,
+      outcomes,
+      raw,
+      signal,
+    })) {
       await write(`${json ? entryJson(entry) : entryLine(entry)}\n`);
       printed += 1;
       if (printed >= count) break;
@@ -61,12 +70,17 @@ async function reportOutages(client: LogClient, signal: AbortSignal): Promise<vo
 }
 
 /** The index of the first of the newest `wanted` client entries, skipping internal entries. */
-async function startOfLast(client: LogClient, wanted: number, options: CallOptions): Promise<number> {
+async function startOfLast(
+  client: LogClient,
+  wanted: number,
+  options: CallOptions,
+  shown: Pick<TailRequest, "outcomes" | "raw">,
+): Promise<number> {
   let from = (await client.readIndex(options)) + 1;
   for (let missing = wanted; missing > 0 && from > 0;) {
     const end = from;
     from = Math.max(0, end - missing);
-    for await (const { index } of client.tail({ ...options, from, follow: false })) {
+    for await (const { index } of client.tail({ ...options, ...shown, from, follow: false })) {
       if (index >= end) break;
       missing -= 1;
     }

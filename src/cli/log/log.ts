@@ -3,11 +3,13 @@ import { InputError } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { LogClient } from "../../prod/client/log-client.ts";
 import type { CallOptions, NodeStatus } from "../../prod/index.ts";
 import { exitBySignal, onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import type { AppendSource } from "../command/client-options.ts";
 import { readClientTls } from "../command/client-tls.ts";
+import { confirm } from "../command/confirm.ts";
 import { inputOf, linesOf, readSource } from "../command/entry-source.ts";
 import { faultExitCode } from "../command/fault.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
@@ -21,6 +23,7 @@ import {
   entryJson,
   exitIfOutputStalls,
   isHealthy,
+  isRefusal,
   type StatusReport,
   type StatusRow,
   statusAdvice,
@@ -37,6 +40,8 @@ export async function logCommand(args: readonly string[]): Promise<number> {
     return await (await import("./compare-commitlog.ts")).compareCommand(args.slice(1));
   const request = parseLog(args);
   if (typeof request === "number") return request;
+  const refusal = await unlessConfirmed(request);
+  if (refusal !== undefined) return refusal;
   const abort = new AbortController();
   let interrupted: number | undefined;
   const reading: Reading = { source: undefined };
@@ -67,6 +72,22 @@ export async function logCommand(args: readonly string[]): Promise<number> {
     writeError(faultText(request, error));
     return faultExitCode(error);
   }
+}
+
+/** Asks before entries are deleted, unless `--yes` was given. @returns the exit code, if the command must not run. */
+async function unlessConfirmed(request: LogRequest): Promise<number | undefined> {
+  if ((request.command !== "trim" && request.command !== "accept-loss") || request.yes) return undefined;
+  const which = request.command === "trim" ? `before index ${request.before}` : `up to index ${request.last}`;
+  const question = `Permanently delete the entries ${which} from the log at ${request.peers}?`;
+  try {
+    if (await confirm(question, "--yes", process.stderr)) return undefined;
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    writeError(`error: ${error.message}\n`);
+    return exitCodes.usage;
+  }
+  writeError("Nothing was changed.\n");
+  return exitCodes.failed;
 }
 
 /** The notice for a slow command; undefined if it is reading its input or shows its own progress. */
@@ -145,7 +166,7 @@ async function append(
   if (json) print(JSON.stringify({ index, term, outcome: data, encoding }));
   else
     print(`appended at index ${index}, term ${term}${data === undefined ? "" : `\n${escapeControls(data)}`}`);
-  return exitCodes.ok;
+  return isRefusal(outcome) ? exitCodes.failed : exitCodes.ok;
 }
 
 async function get(client: LogClient, { index, json }: Of<"get">, signal: AbortSignal): Promise<number> {

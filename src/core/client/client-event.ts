@@ -57,8 +57,11 @@ export interface TailPlan {
   readonly resumes: boolean;
   /** With `resumes`: the term of that entry, if the caller knows it. A restored log has another entry at a lost index. */
   readonly afterTerm?: number | undefined;
-  /** Each entry reports whether the program refused it. */
-  readonly outcomes?: boolean;
+  /**
+   * What happens to the commands that the log's program has refused. With "marked", each entry reports it, and the log
+   * must run a program. Without this field, all entries are delivered as they are stored.
+   */
+  readonly refused?: "marked" | "omitted" | undefined;
   readonly target: Target;
   readonly entriesMax: number;
   readonly bytesMax: number;

@@ -69,7 +69,7 @@ export type TailOptions = Partial<Omit<TailPlan, "from">>;
 export interface TailEvents {
   /**
    * Delivers entries in order and exactly once, with the next index. The bodies are views that keep their
-   * whole batch alive.
+   * whole batch alive. A batch is empty if all of its entries are omitted.
    */
   entries(batch: readonly LogEntry[], next: number, commitIndex: number): void;
   /** The last event. */

@@ -1,6 +1,12 @@
 import { LogError } from "../base/errors.ts";
 import { kibibyte, type Micros } from "../base/units.ts";
-import { type ClientResponse, type Entries, errorOf } from "../commitlog/protocol.ts";
+import {
+  type ClientResponse,
+  clientVersionWithQueries,
+  type Entries,
+  errorOf,
+  withoutRefused,
+} from "../commitlog/protocol.ts";
 import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { TailPlan, Turn } from "./client-event.ts";
@@ -20,6 +26,8 @@ interface TailState extends Waiter {
   readonly backoff: Backoff;
   /** Set if earlier releases cannot serve the tail. */
   readonly oldNodes: OldNodes | undefined;
+  /** A node that has reported that its log has no outcomes, so that no command is refused. Cleared by any failure. */
+  plainAt: NodeLink | undefined;
   /** The first index not yet delivered. After any failure, the tail resumes here. */
   next: number;
   /** Where the latest failure occurred. It is never cleared, so that the tail does not return to that node. */
@@ -79,7 +87,8 @@ export class Tailer {
       call,
       plan,
       backoff: new Backoff(delays, this.random),
-      oldNodes: plan.outcomes === true ? new OldNodes() : undefined,
+      oldNodes: plan.refused === "marked" ? new OldNodes() : undefined,
+      plainAt: undefined,
       next: plan.from,
       failedAt: undefined,
       notBefore: 0,
@@ -132,7 +141,7 @@ export class Tailer {
         // Committed entries need no confirmation, and an empty result is never shown to the caller. A stale
         // node rejects the request.
         linearizable: checksPosition(tail),
-        ...(tail.plan.outcomes && { outcomes: true }),
+        ...(asksForOutcomes(tail, link) && { outcomes: true }),
       } as const;
       link.request(request, tail, turn, wait);
     }
@@ -151,6 +160,13 @@ export class Tailer {
       }
       if (tail.plan.orFirst && !tail.hasResponse && firstIndex !== undefined && firstIndex > tail.next) {
         tail.next = firstIndex;
+        tail.inFlight = false;
+        return;
+      }
+      const isPlain = error.code === "bad-configuration" && response.retry === "never";
+      if (isPlain && tail.plan.refused === "omitted" && asksForOutcomes(tail, link)) {
+        tail.plainAt = link;
+        tail.link = link;
         tail.inFlight = false;
         return;
       }
@@ -251,6 +267,11 @@ function checksPosition(tail: TailState): boolean {
   return tail.plan.resumes && !tail.hasResponse;
 }
 
+function asksForOutcomes({ plan, plainAt }: TailState, link: NodeLink): boolean {
+  if (plan.refused !== "omitted") return plan.refused === "marked";
+  return plainAt !== link && link.version >= clientVersionWithQueries;
+}
+
 function wantsEntries(tail: TailState): boolean {
   return !tail.inFlight && !tail.paused && tail.buffered === undefined;
 }
@@ -259,12 +280,16 @@ function scheduleRetry(tail: TailState, link: NodeLink, notBefore: Micros): void
   tail.inFlight = false;
   tail.failedAt = link;
   tail.link = undefined;
+  tail.plainAt = undefined;
   tail.notBefore = notBefore;
 }
 
 function deliver(tail: TailState, { entries, next, commitIndex }: Entries, turn: Turn): void {
   tail.next = next;
-  if (entries.length > 0) turn.out.push({ type: "entries", call: tail.call, entries, next, commitIndex });
+  if (entries.length === 0) return;
+  const isFiltered = tail.plan.refused === "omitted" && entries[0]?.refused !== undefined;
+  const wanted = isFiltered ? withoutRefused(entries) : entries;
+  turn.out.push({ type: "entries", call: tail.call, entries: wanted, next, commitIndex });
 }
 
 /** Whether the entries are ascending and lie in [from, next). */

@@ -6,6 +6,8 @@ export interface Command {
   readonly term: number;
   /** A view into a larger block: copy it before keeping or modifying it. */
   readonly body: Uint8Array;
+  /** Whether the entry precedes the log's switch to the application's `logFormat`, so that the earlier rules apply. */
+  readonly isLegacy?: boolean;
 }
 
 /**
@@ -25,7 +27,12 @@ export interface Application {
    * @throws Refusal for the client. Any other exception fails only the query.
    */
   answerQuery?(input: unknown): unknown;
-  /** Whether an outcome of `apply` means that the command was refused, for readers that ask for `outcomes`. */
+  /**
+   * Set by `Program`: the directory format that its current rules need. The leader switches the log to it once every
+   * member supports it.
+   */
+  readonly logFormat?: number;
+  /** Whether an outcome of `apply` means that the command was refused. Tails omit such commands, or mark them. */
   isRefusalOutcome?(outcome: Uint8Array): boolean;
   /** For a program whose data is the entries themselves: no retention or trim may delete any. */
   readonly needsWholeLog?: boolean;

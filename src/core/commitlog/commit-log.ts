@@ -75,6 +75,12 @@ export class CommitLog implements StateMachine {
     return this.groupFormat;
   }
 
+  /** The format that the program's current rules need; undefined if the log has it. */
+  get wantedFormat(): number | undefined {
+    const wanted = this.program?.logFormat ?? 0;
+    return wanted > this.groupFormat ? wanted : undefined;
+  }
+
   /** The log end before the first entry. Earlier entries are never read. */
   get start(): LogEnd {
     return this.groupStart;
@@ -127,7 +133,7 @@ export class CommitLog implements StateMachine {
       else if (entry.kind === "session") this.opened(entry);
       else {
         applyAppend(this.table, entry);
-        if (entry.kind === "data") this.program?.apply(entry);
+        if (entry.kind === "data") this.program?.apply(entry, this.groupFormat);
       }
     }
   }

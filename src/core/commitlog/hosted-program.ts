@@ -37,11 +37,17 @@ export class HostedProgram {
     return this.fault !== undefined;
   }
 
+  /** The format that the log must have for the program's current rules. */
+  get logFormat(): number {
+    return this.application.logFormat ?? 0;
+  }
+
   /**
+   * @param format the log's format at this entry.
    * @throws LogError `program-failed`, and then for every later command, because the state may be partially
    * updated.
    */
-  apply(entry: Entry): void {
+  apply(entry: Entry, format: number): void {
     if (this.fault !== undefined) throw this.fault;
     const { index, term } = entry;
     if (index <= this.persistedIndex) {
@@ -50,7 +56,8 @@ export class HostedProgram {
     }
     let outcome: Uint8Array;
     try {
-      outcome = this.application.apply({ index, term, body: bodyOf(entry) });
+      const command = { index, term, body: bodyOf(entry) };
+      outcome = this.application.apply(format < this.logFormat ? { ...command, isLegacy: true } : command);
       if (!(outcome instanceof Uint8Array)) throw new TypeError("apply gave no bytes as the outcome");
       if (this.application.isRefusalOutcome?.(outcome) === true) this.refusals.add(index);
     } catch (cause) {

@@ -53,6 +53,18 @@ export class OrderedCells<T> {
     this.size -= 1;
   }
 
+  /** Undoes `remove`, while the list is as that call left it. */
+  reinsert(cell: Cell<T>): void {
+    const { key, before, after } = cell;
+    if (before === undefined) this.first = cell;
+    else before.after = cell;
+    if (after === undefined) this.last = cell;
+    else after.before = cell;
+    cell.removed = false;
+    this.bucketOf(key).set(key, cell);
+    this.size += 1;
+  }
+
   /** The cell after `cell`, which may have been removed since; the first cell if `cell` is undefined. */
   next(cell: Cell<T> | undefined): Cell<T> | undefined {
     let from = cell;

@@ -451,3 +451,10 @@ export function runsOf(indexes: readonly number[], terms: (index: number) => num
   }
   return runs;
 }
+
+/** The entries that the program has applied, without their marks. */
+export function withoutRefused(entries: readonly LogEntry[]): LogEntry[] {
+  return entries
+    .filter(({ refused }) => refused !== true)
+    .map(({ index, term, body }) => ({ index, term, body }));
+}

@@ -1,4 +1,4 @@
-import { assert } from "../base/assert.ts";
+import { assert, required } from "../base/assert.ts";
 import { type Cell, OrderedCells } from "./ordered-cells.ts";
 
 interface Snapshot<V> {
@@ -64,6 +64,22 @@ export class SnapshotMap<V> {
     if (snapshotting?.at === cell) snapshotting.at = cell.before;
     this.cells.remove(cell);
     return true;
+  }
+
+  /**
+   * Deletes a key that exists.
+   * @returns a function that puts it back in its position. Call it only after all later changes are undone, and
+   * before a snapshot begins or advances.
+   */
+  deleteUndoably(key: string): () => void {
+    const cell = required(this.cells.get(key), "only a key that exists is deleted undoably");
+    const { snapshotting } = this;
+    const at = snapshotting?.at;
+    this.delete(key);
+    return () => {
+      this.cells.reinsert(cell);
+      if (snapshotting !== undefined) snapshotting.at = at;
+    };
   }
 
   /** In insertion order. */

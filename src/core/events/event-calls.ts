@@ -3,7 +3,7 @@ import { LogError } from "../base/errors.ts";
 import { sha1 } from "../base/sha1.ts";
 import { type Call, forEachConcurrently, type Task, wait } from "../base/task.ts";
 import type { LogEntry } from "../commitlog/protocol.ts";
-import { refuseOpaque } from "../program/json-limits.ts";
+import { jsonText, NotJson } from "../program/json-value.ts";
 import { EventFault } from "./fault.ts";
 import {
   type AppendCommand,
@@ -86,23 +86,18 @@ export function newAppend(
       .getUint32(4 * at)
       .toString(16)
       .padStart(8, "0");
-  const command: AppendCommand = { eventStream: stream, id: digest, expectedVersion, events };
-  try {
-    return { stream, id, expectedVersion, body: encoder.encode(JSON.stringify(command, refuseLossy)) };
-  } catch (cause) {
-    throw new EventFault("bad-arguments", `the events must be JSON: ${String(cause)}`, { cause });
-  }
+  const head: Omit<AppendCommand, "events"> = { eventStream: stream, id: digest, expectedVersion };
+  const body = encoder.encode(`${JSON.stringify(head).slice(0, -1)},"events":${eventsText(events)}}`);
+  return { stream, id, expectedVersion, body };
 }
 
-/** Refuses the values that JSON would replace with `null` or `{}`. */
-function refuseLossy(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  const isAbsent = value === undefined || typeof value === "function" || typeof value === "symbol";
-  if ((isAbsent && Array.isArray(this)) || (typeof value === "number" && !Number.isFinite(value)))
-    throw new TypeError(`${typeof value === "number" ? value : typeof value} would be stored as null`);
-  // The replacer receives the result of `toJSON`.
-  if (value === null && Object.prototype.toString.call(this[key]) === "[object Date]")
-    throw new TypeError("an invalid Date would be stored as null");
-  return refuseOpaque(key, value);
+function eventsText(events: readonly unknown[]): string {
+  try {
+    return jsonText(events);
+  } catch (cause) {
+    const why = cause instanceof NotJson ? cause.describe("events") : String(cause);
+    throw new EventFault("bad-arguments", `the events must be JSON: ${why}`, { cause });
+  }
 }
 
 /** Appends events, for one client. */
@@ -110,13 +105,13 @@ export class EventWriter {
   /** Whether the log is known to run the program `events`. Any other log would store an append unchecked. */
   private isConfirmed = false;
 
-  /** @throws EventFault conflict, limit-reached, outcome-unknown; LogError if nothing was stored. */
+  /** @throws EventFault conflict, id-reused, limit-reached, outcome-unknown; LogError if nothing was stored. */
   *append(log: EventLog, append: NewAppend): Task<CommitPosition> {
     if (!this.isConfirmed) yield* wait(log.query({ afterIndex: Number.MAX_SAFE_INTEGER }));
     this.isConfirmed = true;
     const outcome = yield* outcomeOf(log, append);
     if ("ok" in outcome) return outcome.ok;
-    if (outcome.refused === "duplicate") return outcome.first;
+    if (outcome.refused === "duplicate") return yield* repeated(log, append, outcome.first);
     if (outcome.refused === "limit-reached")
       throw new EventFault("limit-reached", `a log holds at most ${outcome.limit}: use another log for more`);
     if (outcome.refused !== "conflict")
@@ -143,8 +138,48 @@ function* outcomeOf(log: EventLog, { id, body }: NewAppend): Task<AppendOutcome>
       else break;
     }
   }
-  const text = `the events may or may not be stored; to find out, repeat the append with the id ${JSON.stringify(id)}: ${uncertainty?.message}`;
-  throw new EventFault("outcome-unknown", text, { id, cause: uncertainty });
+  throw unknownOutcome(id, uncertainty);
+}
+
+function unknownOutcome(id: string, cause: LogError | undefined): EventFault {
+  const text = `the events may or may not be stored; to find out, repeat the append with the id ${JSON.stringify(id)}: ${cause?.message}`;
+  return new EventFault("outcome-unknown", text, { id, cause });
+}
+
+/**
+ * The stream has a commit with the append's id. The program keeps no events, so they are compared here, which also works
+ * for the commits of every earlier release.
+ */
+function* repeated(
+  log: EventLog,
+  { stream, id, body }: NewAppend,
+  first: CommitPosition,
+): Task<CommitPosition> {
+  let stored: Commit;
+  try {
+    stored = yield* commitAt(log, first);
+  } catch (error) {
+    throw error instanceof LogError ? unknownOutcome(id, error) : error;
+  }
+  if (isSameJson(stored.events, decodeAppend(body)?.events)) return first;
+  const text = `stream ${JSON.stringify(stream)} already has other events with the id ${JSON.stringify(id)}, at version ${first.version}. Nothing was stored: give each append its own id`;
+  throw new EventFault("id-reused", text, { id, stored: first });
+}
+
+/** The order of an object's fields does not matter. */
+function isSameJson(a: unknown, b: unknown): boolean {
+  const pairs = [[a, b]];
+  for (const [x, y] of pairs) {
+    if (x === y) continue;
+    if (typeof x !== "object" || typeof y !== "object" || x === null || y === null) return false;
+    if (Array.isArray(x) !== Array.isArray(y) || Object.keys(x).length !== Object.keys(y).length)
+      return false;
+    for (const [key, value] of Object.entries(x)) {
+      if (!Object.hasOwn(y, key)) return false;
+      pairs.push([value, (y as Record<string, unknown>)[key]]);
+    }
+  }
+  return true;
 }
 
 function lost({ index }: CommitPosition, cause?: unknown): EventFault {
@@ -158,6 +193,22 @@ function commitOf({ index, term, body }: LogEntry, position: CommitPosition): Co
   return { stream: command.eventStream, version: position.version, index, term, events: [...command.events] };
 }
 
+function* commitAt(log: EventLog, position: CommitPosition): Task<Commit> {
+  try {
+    return commitOf(yield* wait(log.get(position.index)), position);
+  } catch (error) {
+    throw error instanceof LogError && error.code === "index-below-start" ? lost(position, error) : error;
+  }
+}
+
+/** Identifies a commit, also after a restore has reused its version and index. */
+export type CommitIdentity = Pick<Commit, "version" | "index" | "term">;
+
+function lostVersion(stream: string, version: number, why: string): EventFault {
+  const text = `cannot read stream ${JSON.stringify(stream)} after version ${version}: ${why}. If the log was restored, discard what was derived from the lost events, and read from the start`;
+  return new EventFault("events-lost", text);
+}
+
 /** Reads one stream, as of the first request. */
 export class StreamReader {
   private readonly stream: string;
@@ -167,20 +218,42 @@ export class StreamReader {
   private lastVersion: number | undefined;
   /** The commits after `version` that are listed, and not yet fetched. */
   private listed: readonly CommitPosition[] = [];
+  /** The commit after which the read begins, until it is found in the stream. */
+  private unverified: CommitIdentity | undefined;
 
-  /** @throws EventFault bad-arguments. */
-  constructor(stream: string, afterVersion: number) {
+  /** @param after a version, or a commit. @throws EventFault bad-arguments. */
+  constructor(stream: string, after: number | CommitIdentity) {
     checkStream(stream);
-    check(isVersion(afterVersion), "afterVersion must be a whole number from 0");
     this.stream = stream;
-    this.version = afterVersion;
+    if (typeof after === "object") {
+      const { version, index, term } = after;
+      check(
+        [version, index, term].every(isVersion) && version > 0,
+        "after must have the version, index and term of a commit",
+      );
+      this.unverified = { version, index, term };
+    } else check(isVersion(after), "afterVersion must be a whole number from 0");
+    this.version = this.unverified?.version ?? (after as number);
   }
 
-  /** @returns the next commits; none at the end. */
+  private *verify(log: EventLog, { version, index, term }: CommitIdentity): Task<void> {
+    const { stream } = this;
+    const { commits, end } = yield* wait(log.query({ stream, afterVersion: version - 1 }));
+    const [found] = commits;
+    if (found === undefined) throw lostVersion(stream, version, `it ends at version ${end}`);
+    if (found.version !== version || found.index !== index || (yield* commitAt(log, found)).term !== term)
+      throw lostVersion(stream, version, "it has another commit there");
+    this.unverified = undefined;
+  }
+
+  /** @returns the next commits; none at the end. @throws EventFault events-lost. */
   *next(log: EventLog): Task<readonly Commit[]> {
     const { stream, version: afterVersion } = this;
+    if (this.unverified !== undefined) yield* this.verify(log, this.unverified);
     if (this.listed.length === 0 && afterVersion < (this.lastVersion ?? Number.POSITIVE_INFINITY)) {
       const { commits, end } = yield* wait(log.query({ stream, afterVersion }));
+      // An empty result would tell the caller that it is up to date, and hide the events up to its version.
+      if (end < afterVersion) throw lostVersion(stream, afterVersion, `it ends at version ${end}`);
       const lastVersion = this.lastVersion ?? end;
       this.lastVersion = lastVersion;
       this.listed = commits.filter(({ version }) => version <= lastVersion);
@@ -188,13 +261,9 @@ export class StreamReader {
     const wanted = this.listed.slice(0, concurrentGetsMax);
     const commits: Commit[] = [];
     yield* forEachConcurrently([...wanted.entries()], concurrentGetsMax, function* ([at, position]) {
-      try {
-        const commit = commitOf(yield* wait(log.get(position.index)), position);
-        commit.events.splice(0, afterVersion - (commit.version - commit.events.length));
-        commits[at] = commit;
-      } catch (error) {
-        throw error instanceof LogError && error.code === "index-below-start" ? lost(position, error) : error;
-      }
+      const commit = yield* commitAt(log, position);
+      commit.events.splice(0, afterVersion - (commit.version - commit.events.length));
+      commits[at] = commit;
     });
     this.listed = this.listed.slice(wanted.length);
     this.version = wanted.at(-1)?.version ?? afterVersion;

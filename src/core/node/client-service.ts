@@ -1,7 +1,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { GroupId } from "../base/brand.ts";
 import { ByteWriter } from "../base/bytes.ts";
-import { LogError } from "../base/errors.ts";
+import { type FaultCode, LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
@@ -42,6 +42,14 @@ type Reply = <T>(make: (value: T) => ClientResponse) => Done<T>;
 
 /** Requests that append or delete entries. */
 const writes: ReadonlySet<ClientRequest["type"]> = new Set(["append", "open-session", "trim"] as const);
+
+/** A client is looking for the leader or for the log's bounds, or asks whether the log runs a program. */
+const routineFaults: ReadonlySet<FaultCode> = new Set([
+  "not-leader",
+  "index-out-of-range",
+  "index-below-start",
+  "bad-configuration",
+] as const);
 
 /** Clients drop a connection on which no append is answered for this long. The protocol does not carry a timeout. */
 const clientSilenceMax: Micros = 3 * second;
@@ -360,8 +368,7 @@ export class ClientConnection implements ConnectionEvents {
     const fault =
       error instanceof LogError ? error : new LogError("disk-error", error.message, { cause: error });
     const { code } = fault;
-    // These three are routine: a client is looking for the leader, or for the log's bounds.
-    if (code !== "not-leader" && code !== "index-out-of-range" && code !== "index-below-start")
+    if (!routineFaults.has(code))
       this.ports.trace.emit({ kind: "refuse", node: this.config.self, group: group.group, code, peer: "" });
     return faultOf(requestId, fault, this.leaderHint(group));
   }

@@ -6,12 +6,14 @@ import type { Done } from "../base/task.ts";
 import type { AppendOrigin } from "../commitlog/admission.ts";
 import { Admission, type AppendBatch } from "../commitlog/admission.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
+import { changeContent } from "../commitlog/group-entry.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import { SessionKey, sessionSecretBytes } from "../commitlog/session-key.ts";
 import { secretBytes } from "../io/random.ts";
 import type { QueueLoad } from "../io/task-health.ts";
 import type { RaftView } from "../raft/view.ts";
 import { AppendAdmission } from "./append-admission.ts";
+import { sessionTokenVersion } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
 import { type Appended, type ProposalLimits, Proposals, type Proposer } from "./proposals.ts";
 
@@ -23,8 +25,8 @@ export interface LeadershipOptions {
   readonly commitLimits: CommitLogLimits;
   readonly proposalLimits: ProposalLimits;
   readonly view: RaftView;
-  /** Whether every member can take over sessions that clients know by tokens. */
-  allSupportTokens(): boolean;
+  /** Whether every member supports a format version. */
+  allSupport(version: number): boolean;
   /** Whether this disk has space for so many bytes of client records. */
   admitsAppend(bytes: number): boolean;
   propose(request: number, contents: readonly EntryContent[]): void;
@@ -39,6 +41,7 @@ export class Leadership implements Proposer {
   private readonly clientAppends: AppendAdmission;
   private gate: Admission | undefined;
   private flushScheduled = false;
+  private isSwitching = false;
   private stopped = false;
 
   constructor(options: LeadershipOptions) {
@@ -98,8 +101,9 @@ export class Leadership implements Proposer {
   }
 
   private newSecret(index: number): Uint8Array | undefined {
-    const { group, ports, allSupportTokens } = this.options;
-    if (!allSupportTokens()) return undefined;
+    const { group, ports, allSupport } = this.options;
+    // Every member must be able to take over sessions that clients know by tokens.
+    if (!allSupport(sessionTokenVersion)) return undefined;
     return secretBytes(ports.random, `session-key(${group},${index})`, sessionSecretBytes);
   }
 
@@ -151,7 +155,21 @@ export class Leadership implements Proposer {
     this.flushScheduled = true;
     this.options.ports.clock.soon(() => {
       this.flushScheduled = false;
-      if (!this.stopped) this.proposals.flush();
+      if (this.stopped) return;
+      this.switchFormat();
+      this.proposals.flush();
+    });
+  }
+
+  /** Precedes the appends of a turn, so that a new log applies even its first command by the program's current rules. */
+  private switchFormat(): void {
+    const { commitLog, allSupport } = this.options;
+    const version = commitLog.wantedFormat;
+    if (version === undefined || this.gate === undefined || this.isSwitching || !allSupport(version)) return;
+    this.isSwitching = true;
+    // After a failure, the next append tries again.
+    this.configure(changeContent({ kind: "format", version }), () => {
+      this.isSwitching = false;
     });
   }
 

@@ -69,7 +69,7 @@ export class ProgramReads {
     if (first < knownFrom)
       return new LogError(
         "index-out-of-range",
-        `this node knows which commands were refused only from index ${knownFrom} on: earlier ones were applied by an earlier release or by a program that persists its own state`,
+        `this node knows which commands were refused only from index ${knownFrom} on: earlier ones were applied by an earlier release or by a program that persists its own state. A raw tail reads them, including the refused ones`,
       );
     return entries.map((entry) => ({ ...entry, refused: refusals.has(entry.index) }));
   }

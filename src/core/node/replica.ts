@@ -24,7 +24,7 @@ import { MembershipChanger } from "./membership/membership-changer.ts";
 import { PeerIdentities } from "./membership/peer-identities.ts";
 import type { OpenedGroup } from "./open-group.ts";
 import type { PeerLinks } from "./peers/links.ts";
-import { agesVersion, programVersion, sessionTokenVersion } from "./peers/peer-frame.ts";
+import { agesVersion, programVersion } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
 import { ProgramCheck } from "./program-check.ts";
 import { ProgramReads } from "./program-reads.ts";
@@ -241,7 +241,7 @@ export class Replica {
       commitLimits: commitLogLimits,
       proposalLimits: config.limits,
       view: opened.raft.view,
-      allSupportTokens: () => this.identities.allSupport(sessionTokenVersion),
+      allSupport: (version) => this.identities.allSupport(version),
       admitsAppend: (bytes) => this.diskSpace.admitsAppend(bytes),
       propose: (request, contents) => {
         opened.store.beginBatch();

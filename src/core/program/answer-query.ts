@@ -1,7 +1,8 @@
 import { LogError } from "../base/errors.ts";
 import { answerBytesMax } from "../commitlog/limits.ts";
-import { refuseOpaque, whyNotStorable } from "./json-limits.ts";
+import { whyNotStorable } from "./json-limits.ts";
 import { encodeOutcome, Refusal } from "./json-outcome.ts";
+import { NotJson, refuseOpaque } from "./json-value.ts";
 
 const decoder = new TextDecoder();
 
@@ -26,8 +27,10 @@ export function answerQuery(input: Uint8Array, answer: (query: unknown) => unkno
     encoded = encodeOutcome({ ok }, refuseOpaque);
   } catch (cause) {
     // A query changes nothing, so the node continues.
-    if (!(cause instanceof Refusal))
-      return new LogError("program-failed", `the program failed on a query: ${String(cause)}`, { cause });
+    if (!(cause instanceof Refusal)) {
+      const why = cause instanceof NotJson ? cause.describe("part of the answer") : String(cause);
+      return new LogError("program-failed", `the program failed on a query: ${why}`, { cause });
+    }
     encoded = encodeOutcome({ refused: cause.message });
   }
   if (encoded.length <= answerBytesMax) return encoded;

@@ -1,3 +1,5 @@
+import { defineField } from "./json-value.ts";
+
 type Fields = { [key: string | symbol]: unknown };
 
 /**
@@ -41,12 +43,5 @@ function fill(copy: object, original: object, copyOf: (member: unknown) => unkno
   else if (copy instanceof Set) for (const item of original as Set<unknown>) copy.add(copyOf(item));
   else if (!(copy instanceof Uint8Array))
     for (const key of [...Object.keys(original), ...Object.getOwnPropertySymbols(original)])
-      define(copy as Fields, key, copyOf((original as Fields)[key]));
-}
-
-function define(fields: Fields, key: string | symbol, value: unknown): void {
-  // JSON.parse creates a field of this name, and assigning to it would replace the prototype.
-  if (key === "__proto__")
-    Object.defineProperty(fields, key, { value, writable: true, enumerable: true, configurable: true });
-  else fields[key] = value;
+      defineField(copy, key, copyOf((original as Fields)[key]));
 }

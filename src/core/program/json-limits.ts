@@ -49,14 +49,3 @@ function isExponent(byte: number): boolean {
 function continuesNumber(byte: number): boolean {
   return isDigit(byte) || isExponent(byte) || byte === dot || byte === plus || byte === minus;
 }
-
-/** By tag, because `instanceof` fails for the objects of another realm, as under Jest. */
-const opaqueTypes: ReadonlySet<string> = new Set(["Map", "Set", "Promise", "Error", "RegExp", "ArrayBuffer"]);
-
-/** A replacer for JSON.stringify. @throws TypeError for an object whose content it would silently omit. */
-export function refuseOpaque(_key: string, value: unknown): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
-  if (opaqueTypes.has(type)) throw new TypeError(`JSON would omit the content of this ${type}`);
-  return value;
-}

@@ -1,8 +1,10 @@
 import { concatBytes } from "../base/bytes.ts";
 import { type Application, type Command as Entry, snapshotChunkBytesMax } from "../commitlog/application.ts";
+import { strictProgramFormatVersion } from "../storage/format/format.ts";
 import { whyNotStorable } from "./json-limits.ts";
 import { encodeOutcome, isRefusalOutcome, jsonOutcome, Refusal } from "./json-outcome.ts";
-import { StateMap } from "./state-map.ts";
+import { jsonText, NotJson, refuseOpaque } from "./json-value.ts";
+import { type Rules, StateMap } from "./state-map.ts";
 
 /** A command's position in the log. It is unique, and the same on every node. */
 export type LogPosition = Pick<Entry, "index" | "term">;
@@ -35,7 +37,13 @@ const newline = 10;
  */
 export abstract class Program<Command, Outcome = void> implements Application {
   private readonly maps = new Map<string, StateMap<unknown>>();
-  private isExecuting = false;
+  /** Those of the command that is being executed; undefined between commands. */
+  private executing: Rules | undefined;
+
+  /** See `Application.logFormat`. Do not override it. */
+  get logFormat(): number {
+    return strictProgramFormatVersion;
+  }
 
   /**
    * Validates untrusted input: any client that may append can send anything. Must depend only on the input.
@@ -44,7 +52,7 @@ export abstract class Program<Command, Outcome = void> implements Application {
   abstract check(input: unknown): Command;
 
   /**
-   * Executes a command.
+   * Executes a command. It is refused if it leaves a value in a map that JSON does not preserve.
    * @returns the outcome for the proposer.
    * @throws Refusal if the program's rules forbid the command; its changes are rolled back. Any other
    * exception is a bug, and stops the node.
@@ -58,14 +66,14 @@ export abstract class Program<Command, Outcome = void> implements Application {
   protected map<V>(name: string): StateMap<V> {
     if (this.maps.has(name)) throw new TypeError(`the program has two maps called ${name}`);
     const map = new StateMap<V>(name);
-    if (this.isExecuting) map.begin();
+    if (this.executing !== undefined) map.begin(this.executing);
     this.maps.set(name, map as StateMap<unknown>);
     return map;
   }
 
-  /** Encodes a command for the log. @throws what `check` throws. */
+  /** Encodes a command for the log. @throws what `check` throws; Refusal unless the command is JSON. */
   encode(command: Command): Uint8Array {
-    const body = encoder.encode(JSON.stringify(this.check(command)));
+    const body = encoder.encode(textOf(this.check(command)));
     // The leader would refuse it together with the commands that share its request.
     const why = whyNotStorable(body);
     if (why !== undefined) throw new Refusal(`the command was not appended: ${why}`);
@@ -85,28 +93,30 @@ export abstract class Program<Command, Outcome = void> implements Application {
     return jsonOutcome<Outcome>(outcome);
   }
 
-  apply({ index, term, body }: Entry): Uint8Array {
+  apply({ index, term, body, isLegacy }: Entry): Uint8Array {
     let command: Command;
     try {
       command = this.check(JSON.parse(decoder.decode(body)));
     } catch (error) {
       return refused(error);
     }
-    this.isExecuting = true;
-    for (const map of this.maps.values()) map.begin();
+    const rules = isLegacy === true ? "legacy" : "strict";
+    this.executing = rules;
+    for (const map of this.maps.values()) map.begin(rules);
     let end: "commit" | "roll-back" = "roll-back";
     try {
       const outcome = this.execute(command, { index, term });
       if (outcome instanceof Promise)
         throw new TypeError("execute must not be async: commands are applied synchronously");
-      const encoded = encodeOutcome({ ok: outcome });
+      const encoded = rules === "strict" ? strictOutcome(outcome) : encodeOutcome({ ok: outcome });
+      for (const map of this.maps.values()) map.prepare();
       end = "commit";
       return encoded;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       return refused(error);
     } finally {
-      this.isExecuting = false;
+      this.executing = undefined;
       for (const map of this.maps.values()) map.end(end);
     }
   }
@@ -129,6 +139,23 @@ export abstract class Program<Command, Outcome = void> implements Application {
       entries.push([key, { order, value }]);
     }
     for (const [name, entries] of found) this.maps.get(name)?.restore(entries);
+  }
+}
+
+function textOf(command: unknown): string {
+  try {
+    return jsonText(command);
+  } catch (error) {
+    if (!(error instanceof NotJson)) throw error;
+    throw new Refusal(`the command was not appended: ${error.describe("command")}`);
+  }
+}
+
+function strictOutcome(ok: unknown): Uint8Array {
+  try {
+    return encodeOutcome({ ok }, refuseOpaque);
+  } catch (error) {
+    throw error instanceof NotJson ? new Refusal(error.describe("part of the outcome")) : error;
   }
 }
 

@@ -57,6 +57,10 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence:
       "The versions of a stream have no gaps or duplicates, and a commit follows its expected version.",
   },
+  "applied-commands-only": {
+    subject: "service",
+    sentence: "A tail of a program's log yields the commands that were applied, and none that was refused.",
+  },
   "events-once": {
     subject: "service",
     sentence:

@@ -64,7 +64,7 @@ export interface ReadOptions extends CallOptions {
 
 /** The options of `LogClient.get`. */
 export interface GetOptions extends ReadOptions {
-  /** As in `TailOptions`. */
+  /** With true, the entry has `refused`. The log must run a program. By default false. */
   readonly outcomes?: boolean;
 }
 
@@ -85,8 +85,13 @@ export interface TailOptions {
   readonly after?: number | { readonly index: number; readonly term: number } | null | undefined;
   /** With false, the tail ends after the entries that were committed when it began. By default true. */
   readonly follow?: boolean;
-  /** With true, each entry has `refused`. The log must run a program. By default false. */
+  /**
+   * A tail omits the commands that the log's program has refused. With true it includes them, and each entry has
+   * `refused`; the log must then run a program. By default false.
+   */
   readonly outcomes?: boolean;
+  /** With true, the tail yields every stored entry, and does not show which were refused. By default false. */
+  readonly raw?: boolean;
   /**
    * With false, `data` is a view into a buffer that other entries share, which is faster. Do not modify or transfer it,
    * and copy what you keep. By default true.

@@ -13,6 +13,7 @@ import {
   type TailHandle,
 } from "../../core/client/client.ts";
 import { type ClientPeer, clientConfig } from "../../core/client/client-config.ts";
+import type { TailPlan } from "../../core/client/client-event.ts";
 import { lostPosition } from "../../core/client/tailer.ts";
 import type { MemberStatus, NodeStatus, LogEntry as WireEntry } from "../../core/commitlog/protocol.ts";
 import type { Address, Network } from "../../core/io/network.ts";
@@ -338,7 +339,7 @@ export class LogClient {
 
   /**
    * Yields the entries starting at an index, exactly once and in order, across reconnects and leader changes,
-   * with backpressure. Leaving the loop ends the tail.
+   * with backpressure. It omits the commands that the log's program has refused. Leaving the loop ends the tail.
    */
   tail(options: TailOptions = {}): AsyncGenerator<LogEntry, void, undefined> {
     const end = new AbortController();
@@ -352,12 +353,13 @@ export class LogClient {
     end: AbortSignal,
     given: TailOptions,
   ): AsyncGenerator<LogEntry, void, undefined> {
-    const signal = checkedSignal(given, ["from", "after", "follow", "outcomes", "copy"]);
+    const signal = checkedSignal(given, ["from", "after", "follow", "outcomes", "raw", "copy"]);
     const {
       after: position,
       from: start,
       follow: follows,
       outcomes = false,
+      raw = false,
       copy: copies,
       ...options
     } = given;
@@ -366,8 +368,9 @@ export class LogClient {
       throw new LogError("bad-configuration", "pass either from or after, not both");
     const follow = checkedSwitch(follows ?? true, "follow");
     const copy = checkedSwitch(copies ?? true, "copy");
-    checkedSwitch(outcomes, "outcomes");
-    const first = after === undefined ? await this.firstIndex(start, follow, options, end) : after + 1;
+    const refused = refusedOf(checkedSwitch(outcomes, "outcomes"), checkedSwitch(raw, "raw"));
+    const first =
+      after === undefined ? await this.firstIndex(start, { follow, refused }, options, end) : after + 1;
     const from = first === "first" ? 0 : first;
     if (end.aborted) return;
     const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options, after);
@@ -375,7 +378,7 @@ export class LogClient {
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
     const open = (events: TailEvents): TailHandle =>
-      this.client.tail(first, { resumes: after !== undefined, afterTerm, outcomes }, events);
+      this.client.tail(first, { resumes: after !== undefined, afterTerm, refused }, events);
     const iterator = new TailIterator(open, { signal, last, idleMsMax });
     end.addEventListener("abort", () => iterator.close());
     try {
@@ -396,7 +399,7 @@ export class LogClient {
   /** Where a tail starts. Like the tail itself, the search has no timeout if it follows, and stops at `end`. */
   private async firstIndex(
     start: TailOptions["from"] = "start",
-    follow: boolean,
+    { follow, refused }: { readonly follow: boolean; readonly refused: TailPlan["refused"] },
     options: CallOptions,
     end: AbortSignal,
   ): Promise<number | "first"> {
@@ -414,6 +417,7 @@ export class LogClient {
     try {
       if (start === "end") return (await this.readIndex(limits)) + 1;
       const last = await this.lastClientIndex(0, limits, undefined);
+      if (refused === "omitted") return await this.lastAppliedFrom(last, limits);
       return last < 0 ? "first" : last;
     } catch (error) {
       if (end.aborted) return "first";
@@ -421,6 +425,19 @@ export class LogClient {
     } finally {
       removeAbortListener(options.signal, stop);
     }
+  }
+
+  /** The newest entry up to an index that the log's program, if there is one, has not refused. */
+  private async lastAppliedFrom(last: number, options: CallOptions): Promise<number | "first"> {
+    for (let index = last; index >= 0; index--) {
+      const entry = await this.get(index, { ...options, outcomes: true }).catch((error: LogError) => error);
+      if (!(entry instanceof LogError)) {
+        if (entry.refused !== true) return index;
+      } else if (entry.code === "index-below-start") break;
+      else if (entry.code === "bad-configuration" || entry.code === "wrong-version") return index;
+      else if (entry.code !== "internal-entry") throw entry;
+    }
+    return "first";
   }
 
   /**
@@ -498,6 +515,12 @@ export class LogClient {
       }
     });
   }
+}
+
+function refusedOf(outcomes: boolean, raw: boolean): TailPlan["refused"] {
+  if (outcomes && raw) throw new LogError("bad-configuration", "pass either outcomes or raw, not both");
+  if (raw) return undefined;
+  return outcomes ? "marked" : "omitted";
 }
 
 /** The body is a view into a frame. */

@@ -12,6 +12,7 @@ import {
   newAppend,
   StreamReader,
 } from "../../core/events/event-calls.ts";
+import { EventFault } from "../../core/events/fault.ts";
 import { type CommitPage, eventsProgram } from "../../core/events/format.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import { completeWith, promisedTask } from "../base/promised.ts";
@@ -57,7 +58,7 @@ export class EventClient<Event = unknown> {
 
   /**
    * Appends all of the events to a stream, or none. They are stored once, however often the request is retried.
-   * @throws EventFault `conflict`, with `actualVersion`; `outcome-unknown`, with `id`; `limit-reached`;
+   * @throws EventFault `conflict`, with `actualVersion`; `id-reused`; `outcome-unknown`, with `id`; `limit-reached`;
    * `bad-arguments`. After a LogError, nothing was stored.
    */
   async append(
@@ -74,6 +75,7 @@ export class EventClient<Event = unknown> {
   /**
    * Yields the commits of one stream in order, including every one that was acknowledged before the first step.
    * A stream that does not exist has none.
+   * @throws EventFault `events-lost` if the stream lacks the position at which the read begins, or a later commit.
    */
   read(stream: string, options: ReadEventsOptions = {}): AsyncGenerator<Commit<Event>, void, undefined> {
     return this.commitsOf(stream, copyOptions(options));
@@ -83,8 +85,11 @@ export class EventClient<Event = unknown> {
     stream: string,
     options: ReadEventsOptions,
   ): AsyncGenerator<Commit<Event>, void, undefined> {
-    const limits = checkedLimits(options, { names: ["afterVersion"] }, this.timeoutMs);
-    const reader = new StreamReader(stream, options.afterVersion ?? 0);
+    const limits = checkedLimits(options, { names: ["afterVersion", "after"] }, this.timeoutMs);
+    const after = options.after ?? undefined;
+    if (after !== undefined && (typeof after !== "object" || options.afterVersion !== undefined))
+      throw new EventFault("bad-arguments", "pass either a commit as after, or a version as afterVersion");
+    const reader = new StreamReader(stream, after ?? options.afterVersion ?? 0);
     for (;;) {
       const commits = await promisedTask(reader.next(this.logWithin(limits)));
       if (commits.length === 0) return;
@@ -122,7 +127,11 @@ export class EventClient<Event = unknown> {
     if (signal?.aborted === true) abort();
     addAbortListener(signal, abort);
     try {
-      for await (const { index, term, data } of this.log.tail({ ...options, signal: end.signal })) {
+      for await (const { index, term, data } of this.log.tail({
+        ...options,
+        raw: true,
+        signal: end.signal,
+      })) {
         const commit = await promisedTask(
           filter.commitIn(this.logWithin(limits), { index, term, body: data }),
         );

@@ -9,8 +9,8 @@ export interface AppendEventsOptions extends CallOptions {
   /** The number of events that the stream must have: 0 for a new one. With "any" there is no check. */
   readonly expectedVersion: number | "any";
   /**
-   * Identifies the append within its stream, forever. If a commit has this id already, nothing is stored, and its
-   * position is returned. By default a random one.
+   * Identifies the append within its stream, forever. If a commit has this id already, nothing is stored: with the
+   * same events its position is returned, and with others the append fails with `id-reused`. By default a random one.
    */
   readonly id?: string | undefined;
 }
@@ -25,12 +25,20 @@ export interface AppendedEvents {
 
 /** The options of `EventClient.read`. `timeoutMs` applies to each request. */
 export interface ReadEventsOptions extends CallOptions {
-  /** Skip the events up to this version. By default 0. */
+  /** Skip the events up to this version, which the stream must have reached. By default 0. */
   readonly afterVersion?: number | undefined;
+  /**
+   * Start after this commit. Unlike with `afterVersion`, the read also fails if a restore has replaced the commit.
+   * Null means that no position was saved.
+   */
+  readonly after?:
+    | { readonly version: number; readonly index: number; readonly term: number }
+    | null
+    | undefined;
 }
 
 /** The options of `EventClient.tail`. A commit can be passed as `after`. */
-export interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "copy" | "from"> {
+export interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "raw" | "copy" | "from"> {
   /** The first index in the log, or "end" for new commits only. By default "start". */
   readonly from?: number | "start" | "end" | undefined;
 }

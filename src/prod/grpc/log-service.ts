@@ -14,6 +14,7 @@ import type { Done } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { queryBytesMax } from "../../core/commitlog/limits.ts";
 import { unknownOutcome } from "../../core/commitlog/outcomes.ts";
+import { withoutRefused } from "../../core/commitlog/protocol.ts";
 import type { Group } from "../../core/node/group.ts";
 import type { Node } from "../../core/node/node.ts";
 import { queryCost } from "../../core/node/read-throttle.ts";
@@ -52,6 +53,7 @@ interface TailRequest extends GroupRequest {
   readonly from: number;
   readonly follow: boolean;
   readonly outcomes: boolean;
+  readonly raw: boolean;
 }
 
 /** The limits of one tail request. */
@@ -279,6 +281,8 @@ export class LogService {
     connection: LogConnection,
     group: Group,
   ): void {
+    const { outcomes, raw } = call.request;
+    const omitsRefused = !outcomes && !raw && group.groupConfig.application?.isRefusalOutcome !== undefined;
     let closed = false;
     let refusedSince = Number.POSITIVE_INFINITY;
     let waiting: Done<TailResponse> | undefined;
@@ -300,7 +304,8 @@ export class LogService {
         if (closed) return;
         if (error === undefined) {
           refusedSince = Number.POSITIVE_INFINITY;
-          return this.guard(() => sendTail(call, connection, tail, () => next(tail.next, last)), fail);
+          const wanted = omitsRefused ? { ...tail, entries: withoutRefused(tail.entries) } : tail;
+          return this.guard(() => sendTail(call, connection, wanted, () => next(tail.next, last)), fail);
         }
         const now = this.turns.now();
         refusedSince = Math.min(refusedSince, now);
@@ -311,7 +316,7 @@ export class LogService {
         });
       };
       waiting = connection.read(done, (tail) => tail.entries.reduce((sum, one) => sum + bytesOf(one), 0));
-      if (call.request.outcomes) waiting = group.withRefusals(waiting);
+      if (outcomes || omitsRefused) waiting = group.withRefusals(waiting);
       group.tail({ from, ...tailRound }, waiting, connection.gate);
     };
     const { from, follow } = call.request;

@@ -17,7 +17,7 @@ function resultsOf(h: Harness): unknown[] {
   const done = (error) => results.push(error?.code ?? "ok");
   h.client.query({ program: "", input: new Uint8Array(1) }, options, done);
   h.client.get(0, options, done);
-  h.client.tail(0, { outcomes: true }, { entries: () => done(undefined), failed: done });
+  h.client.tail(0, { refused: "marked" }, { entries: () => done(undefined), failed: done });
   h.run(6 * second);
   return results;
 }

@@ -167,7 +167,7 @@ describe("a query of a program", () => {
     expect(() => jsonOutcome(nodes.query(0, "refuse"))).to.throw(Refusal, "no");
     const codes = ["write", "async", "large", undefined].map((input) => nodes.query(0, input).code);
     expect(codes).to.deep.equal(["program-failed", "program-failed", "entry-too-large", "malformed-frame"]);
-    expect(nodes.query(0, "map").message).to.include("omit the content of this Map");
+    expect(nodes.query(0, "map").message).to.include("is an instance of Map");
     expect(nodes.query(0, null, "other").code).to.equal("bad-configuration");
     expect(jsonOutcome(nodes.query(0, null))).to.equal(2);
   });

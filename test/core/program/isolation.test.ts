@@ -1,3 +1,4 @@
+import assert from "node:assert";
 import { expect } from "chai";
 import * as fc from "fast-check";
 import { deepCopy } from "#core/program/deep-copy";
@@ -23,9 +24,11 @@ class Bank extends Program<null, unknown> {
     return this.step();
   }
 
-  run(step: () => void): void {
+  /** @returns the reason if the command is refused. */
+  run(step: () => void, isLegacy = false): string | undefined {
     this.step = () => void step();
-    this.apply({ index: 1, term: 1, body: this.encode(null) });
+    const outcome = this.apply({ index: 1, term: 1, body: this.encode(null), isLegacy });
+    return JSON.parse(new TextDecoder().decode(outcome)).refused;
   }
 
   account(name: string): Account {
@@ -58,13 +61,102 @@ describe("the state of a program", () => {
     expect(bank.account("a")).to.deep.equal(untouched);
   });
 
-  it("keeps the identity of objects between commands, on which the logs of earlier releases may depend", () => {
-    const bank = bankOf("a");
-    bank.run(() => bank.accounts.set("alias", bank.account("a")));
-    bank.run(() => {
-      if (bank.account("a") === bank.account("alias")) bank.account("a").balance = 1;
+  it("undoes the edits in place, and the deletions, of a refused command", () => {
+    const bank = bankOf("a", "b", "c");
+    const refusal = bank.run(() => {
+      bank.account("a").balance -= 500;
+      bank.accounts.delete("a");
+      bank.accounts.set("a", bank.account("b"));
+      for (const account of bank.accounts.values()) account.history.push(1);
+      bank.accounts.delete("b");
+      throw new Refusal("overdrawn");
     });
-    expect(bank.account("alias").balance).to.equal(1);
+    expect(refusal).to.equal("overdrawn");
+    expect([...bank.accounts]).to.deep.equal(["a", "b", "c"].map((name) => [name, untouched]));
+  });
+
+  it("completes a snapshot whose keys a refused command has deleted", () => {
+    const names = Array.from({ length: 3_000 }, (_, n) => `account ${n}`);
+    const bank = bankOf(...names);
+    const snapshot = bank.snapshot();
+    const first = snapshot.next().value;
+    bank.run(() => {
+      for (const name of names.toReversed()) bank.accounts.delete(name);
+      throw new Refusal("no");
+    });
+    const copy = restored([first, ...{ [Symbol.iterator]: () => snapshot }].values());
+    expect([...copy.accounts.keys()]).to.deep.equal(names);
+  });
+
+  it("refuses a command that leaves a value that JSON does not preserve, and names it", () => {
+    const circular: unknown[] = [];
+    circular.push(circular, circular);
+    const values = [
+      [new Set([1]), "is an instance of Set"],
+      [new Date(0), "is an instance of Date"],
+      [new (class Money {})(), "is an instance of Money"],
+      [Uint8Array.of(1), "is an instance of Uint8Array"],
+      [[1].values(), "is an instance of Array Iterator"],
+      [Number.NaN, "is NaN"],
+      [1n, "is a bigint"],
+      [undefined, "is undefined"],
+      [() => 1, "is a function"],
+      [/a/.exec("a"), "is an array with named fields"],
+      [{ [Symbol.iterator]: 1 }, "is an object with a symbol as a key"],
+      [circular, "is circular"],
+    ];
+    const bank = bankOf("a");
+    for (const [value, why] of values) {
+      expect(bank.run(() => bank.accounts.set("b", value))).to.include(why);
+      expect(bank.run(() => bank.account("a").history.push(value))).to.include('accounts["a"].history[0]');
+    }
+    expect(bank.run(() => bank.notes.set(undefined, "note"))).to.include("must be a string");
+    expect([...bank.accounts]).to.deep.equal([["a", untouched]]);
+  });
+
+  it("is what a snapshot restores, whatever objects its commands have shared", () => {
+    const bank = bankOf("a");
+    const deep = JSON.parse(`${"[".repeat(1_400)}${"]".repeat(1_400)}`);
+    bank.run(() => {
+      bank.accounts.set("alias", bank.account("a"));
+      bank.accounts.set("odd", Object.assign(Object.create(null), { balance: -0, history: undefined }));
+      bank.notes.set("deep", deep);
+    });
+    bank.run(() => bank.account("a").history.push(1));
+    expect(bank.account("alias")).to.deep.equal(untouched);
+    const copy = restored(bank.snapshot());
+    assert.deepStrictEqual([...bank.accounts], [...copy.accounts]);
+    expect(copy.notes.size).to.equal(1);
+  });
+
+  it("applies a command from before the log's switch as its release did", () => {
+    const bank = bankOf("a", "b");
+    const legacy = (step: () => void) => bank.run(step, true);
+    legacy(() => bank.accounts.set("alias", bank.account("a")));
+    legacy(() => {
+      bank.account("a").balance -= 500;
+      bank.accounts.delete("b");
+      throw new Refusal("overdrawn");
+    });
+    expect(legacy(() => bank.notes.set("team", new Set(["ada"])))).to.equal(undefined);
+    expect(bank.account("alias").balance).to.equal(-400);
+    expect([...bank.accounts.keys()]).to.deep.equal(["a", "alias", "b"]);
+
+    expect(bank.run(() => bank.notes.get("team").add("bob"))).to.include("Set");
+    bank.run(() => bank.notes.set("team", [...bank.notes.get("team")]));
+    expect(restored(bank.snapshot()).notes.get("team")).to.deep.equal(["ada"]);
+  });
+
+  it("is not changed by a command, or for an outcome, that JSON would empty", () => {
+    const bank = Object.assign(bankOf("a"), { check: (input) => input });
+    expect(() => bank.encode({ members: new Set() })).to.throw(
+      Refusal,
+      "command.members is an instance of Set",
+    );
+    bank.execute = () => bank.accounts.set("b", untouched).keys();
+    const outcome = bank.apply({ index: 2, term: 1, body: bank.encode(null) });
+    expect(() => bank.decode(outcome)).to.throw(Refusal, "part of the outcome");
+    expect(bank.accounts.has("b")).to.equal(false);
   });
 
   it("keeps what a command edits in place, with or without a set", () => {
@@ -94,14 +186,16 @@ describe("the state of a program", () => {
   });
 
   it("hides in-place edits from a snapshot that began before them", () => {
-    const bank = bankOf("a", "b");
-    const snapshot = bank.snapshot();
-    bank.run(() => bank.account("a").history.push(1));
-    bank.run(() => {
-      for (const account of bank.accounts.values()) account.history.push(2);
-    });
-    expect([...restored(snapshot).accounts.values()]).to.deep.equal([untouched, untouched]);
-    expect(bank.account("a").history).to.deep.equal([1, 2]);
+    for (const isLegacy of [false, true]) {
+      const bank = bankOf("a", "b");
+      const snapshot = bank.snapshot();
+      bank.run(() => bank.account("a").history.push(1), isLegacy);
+      bank.run(() => {
+        for (const account of bank.accounts.values()) account.history.push(2);
+      }, isLegacy);
+      expect([...restored(snapshot).accounts.values()]).to.deep.equal([untouched, untouched]);
+      expect(bank.account("a").history).to.deep.equal([1, 2]);
+    }
   });
 
   it("has the key order of its snapshot after a refused set and delete", () => {

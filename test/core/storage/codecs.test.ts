@@ -130,9 +130,9 @@ describe("storage codecs", () => {
   });
 
   it("of a later version are rejected with wrong-version, not treated as corrupt", () => {
-    const later = encodeIdentity({ ...identity, formatVersion: 8 });
+    const later = encodeIdentity({ ...identity, formatVersion: 99 });
     expect(() => decodeIdentity(later))
-      .to.throw(LogError, "version 8")
+      .to.throw(LogError, "version 99")
       .with.property("code", "wrong-version");
     const bytes = encodeBatchHeader(
       {

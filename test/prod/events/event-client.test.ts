@@ -52,9 +52,66 @@ describe("EventClient", function () {
     const entries = await all(log.tail({ follow: false, outcomes: true }));
     expect(entries.map(({ refused }) => refused)).to.deep.equal([false, true, true, true, false]);
     expect(await log.get(entries[1].index, { outcomes: true })).to.deep.equal(entries[1]);
-    expect(await all(log.tail({ follow: false }))).to.deep.equal(
-      entries.map(({ refused, ...entry }) => entry),
-    );
+    const unmarked = entries.map(({ refused, ...entry }) => entry);
+    expect(await all(log.tail({ follow: false, raw: true }))).to.deep.equal(unmarked);
+    expect(await all(log.tail({ follow: false }))).to.deep.equal([unmarked[0], unmarked[4]]);
+    expect(await all(log.tail({ follow: false, after: entries[1] }))).to.deep.equal([unmarked[4]]);
+    await log.append("the last entry is refused");
+    expect(await all(log.tail({ follow: false, from: "last" }))).to.deep.equal([unmarked[4]]);
+    expect(await all(log.tail({ follow: false, after: entries[4] }))).to.deep.equal([]);
+  });
+
+  it("fails an append with a used id, unless it has the same events", async () => {
+    const append = (event) => events.append("job", [event], { expectedVersion: "any", id: "job-17" });
+    const first = await append({ type: "reserved", seats: [1, 2] });
+    expect(await append({ seats: [1, 2], type: "reserved" })).to.deep.equal(first);
+    for (const other of [
+      { type: "paid" },
+      { type: "reserved", seats: [2, 1] },
+      { type: "reserved", seats: { 0: 1, 1: 2 } },
+    ])
+      expect(await failureOf(append(other))).to.deep.include({
+        code: "id-reused",
+        id: "job-17",
+        stored: first,
+      });
+    expect(await all(events.read("job"))).to.have.length(1);
+  });
+
+  it("stores only events whose content JSON preserves", async () => {
+    class Secret {
+      #content = "apple";
+      get content() {
+        return this.#content;
+      }
+    }
+    const lossy = [
+      new Map([[1, "apple"]]).values(),
+      new URLSearchParams("item=apple"),
+      new Headers({ item: "apple" }),
+      new FormData(),
+      new Blob(["apple"]),
+      new DOMException("apple"),
+      new Secret(),
+      () => "apple",
+    ];
+    for (const items of lossy) {
+      const error = await failureOf(events.append("json", [{ items }], { expectedVersion: 0 }));
+      expect(error.code).to.equal("bad-arguments");
+      expect(error.message).to.include("events[0].items is");
+    }
+    await events.append("json", [{ at: new Date(0), absent: undefined }], { expectedVersion: 0 });
+    expect((await all(events.read("json")))[0].events).to.deep.equal([{ at: "1970-01-01T00:00:00.000Z" }]);
+  });
+
+  it("fails a read after a version or a commit that the stream lacks", async () => {
+    for (const version of [0, 2]) await events.append("lost", [1, 2], { expectedVersion: version });
+    const [first, second] = await all(events.read("lost"));
+    expect(await all(events.read("lost", { after: first }))).to.deep.equal([second]);
+    expect(await all(events.read("lost", { afterVersion: 4 }))).to.deep.equal([]);
+    const replaced = [{ term: 9 }, { index: second.index }, { version: 1 }, { version: 5 }];
+    for (const options of [{ afterVersion: 5 }, ...replaced.map((one) => ({ after: { ...first, ...one } }))])
+      expect(await failureOf(all(events.read("lost", options)))).to.include({ code: "events-lost" });
   });
 
   it("serves queries and refusals over gRPC", async () => {
@@ -70,6 +127,10 @@ describe("EventClient", function () {
       const { answer } = await call("Query", { input: Buffer.from('{"stream":"grpc","afterVersion":0}') });
       expect(JSON.parse(Buffer.from(answer).toString()).ok.commits).to.deep.equal([{ version: 1, index }]);
       expect(await call("Get", { index: plain.index, outcomes: true })).to.include({ refused: true });
+      const indexes = async (request) =>
+        (await all(client.Tail(request))).flatMap(({ entries }) => entries.map((entry) => entry.index));
+      expect(await indexes({ from: index })).to.deep.equal([index]);
+      expect(await indexes({ from: index, raw: true })).to.deep.equal([index, plain.index]);
       const batches = await all(client.Tail({ from: index, outcomes: true }));
       expect(batches.flatMap(({ entries }) => entries.map(({ refused }) => refused))).to.deep.equal([
         false,
@@ -110,7 +171,8 @@ describe("EventClient", function () {
       ["a", [1], { ...any, id: 1 }],
     ])
       expect(await failureOf(events.append(...args))).to.include({ code: "bad-arguments" });
-    expect(await failureOf(all(events.read("a", { after: 1 })))).to.include({ code: "bad-configuration" });
+    expect(await failureOf(all(events.read("a", { after: 1 })))).to.include({ code: "bad-arguments" });
+    expect(await failureOf(all(events.read("a", { from: 1 })))).to.include({ code: "bad-configuration" });
   });
 
   it("refuses trims and retention", async () => {

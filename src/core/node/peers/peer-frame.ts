@@ -3,7 +3,7 @@ import { type ByteReader, ByteWriter } from "../../base/bytes.ts";
 import type { LogEnd } from "../../base/entry.ts";
 import { type FaultCode, faultCodeOf, faultCodes, LogError } from "../../base/errors.ts";
 import type { Address } from "../../io/network.ts";
-import { sharedProgressFormatVersion } from "../../storage/format/format.ts";
+import { strictProgramFormatVersion } from "../../storage/format/format.ts";
 import { type Stage, stages } from "../../storage/format/identity.ts";
 
 /** Version of the frames between peers that this build writes, and the lowest it reads. */
@@ -13,7 +13,7 @@ export const peerVersionLowest = 1;
  * The highest directory format that this build supports. A member announces it in its hello. Once the group
  * has upgraded to a format, peers that do not support it are rejected. The frame format is the same.
  */
-export const formatVersionHighest: number = sharedProgressFormatVersion;
+export const formatVersionHighest: number = strictProgramFormatVersion;
 /** A node that announces this version accepts session tokens. They need no switch of the group's format. */
 export const sessionTokenVersion = 5;
 /** A node that announces this version accepts `ages` frames. They need no switch of the group's format. */

@@ -24,6 +24,8 @@ export const carryingFormatVersion = 5;
 export const restoredFormatVersion = 6;
 /** The same for a broker group in broker format 4, whose entries older builds would apply differently. */
 export const sharedProgressFormatVersion = 7;
+/** The same for a log whose `Program` stores only JSON and undoes every edit of a refused command. */
+export const strictProgramFormatVersion = 8;
 
 /**
  * Frames start at multiples of this, so a header never crosses a 512-byte sector. After a crash it is either

@@ -12,6 +12,7 @@ import {
   providedAclFormatVersion,
   restoredFormatVersion,
   sharedProgressFormatVersion,
+  strictProgramFormatVersion,
   trimmedFormatVersion,
 } from "./format.ts";
 
@@ -77,11 +78,12 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
     carryingFormatVersion,
     restoredFormatVersion,
     sharedProgressFormatVersion,
+    strictProgramFormatVersion,
   ].find((one) => field("formatVersion") === String(one));
   if (first !== firstLine || version === undefined) {
     throw new LogError(
       "wrong-version",
-      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${sharedProgressFormatVersion}`,
+      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${strictProgramFormatVersion}`,
     );
   }
   const voters = field("voters");

@@ -84,12 +84,19 @@ export class EventService implements SimService {
         const events = Array.from({ length: 1 + draw(3) }, (_, n) =>
           `${host.name}/${turn}/${n}`.padEnd(draw(200), "."),
         );
-        const attempt = { stream, events, expectedVersion: draw(3) === 0 ? ("any" as const) : known };
+        const attempt: Attempt = {
+          stream,
+          events,
+          expectedVersion: draw(3) === 0 ? ("any" as const) : known,
+        };
         yield* this.append(
           writer,
           () => eventLog(client, host.clock, draw(4) === 0 ? second : timeout),
           attempt,
         );
+        if (draw(6) === 0) yield* this.reuseId(writer, eventLog(client, host.clock, timeout), attempt);
+      } else if (kind === 12) {
+        yield* this.unlessUnavailable(this.resume(eventLog(client, host.clock, timeout), draw));
       } else if (kind < 18) {
         const log = eventLog(client, host.clock, timeout, nodes[draw(nodes.length)]);
         yield* this.unlessUnavailable(this.read(log, stream, Math.max(0, known - draw(8))));
@@ -124,6 +131,43 @@ export class EventService implements SimService {
         return;
       }
     }
+  }
+
+  /** Uses the id of a stored append for other events. */
+  private *reuseId(writer: EventWriter, log: EventLog, { stream, events, result }: Attempt): Task<void> {
+    if (typeof result !== "object") return;
+    const append = newAppend(stream, [...events, "more"], {
+      id: events[0] as string,
+      expectedVersion: "any",
+    });
+    try {
+      yield* writer.append(log, append);
+      this.history.fail("events-once", `other events are acknowledged with the id of commit ${result.index}`);
+    } catch (error) {
+      if (!(error instanceof QuorumlogError)) throw error;
+      if (error.retry === "never" && (error as EventFault).stored?.index !== result.index)
+        this.history.fail("events-once", `a reused id fails with ${error.code}: ${error.message}`);
+    }
+  }
+
+  /** Reads after a commit, or after a position that the stream lacks, as if it had been lost in a restore. */
+  private *resume(log: EventLog, draw: (below: number) => number): Task<void> {
+    const commit = this.history.projected.at(-1 - draw(4));
+    if (commit === undefined) return;
+    const after =
+      [commit, { ...commit, term: commit.term + 1 }, commit.version + 1_000_000][draw(3)] ?? commit;
+    let isLost = false;
+    try {
+      yield* new StreamReader(commit.stream, after).next(log);
+    } catch (error) {
+      isLost = error instanceof EventFault && error.code === "events-lost";
+      if (!isLost) throw error;
+    }
+    if (isLost === (after === commit))
+      this.history.fail(
+        "event-versions",
+        `a read ${isLost ? "fails after a commit" : "accepts a lost position"}`,
+      );
   }
 
   private *read(log: EventLog, stream: string, afterVersion: number): Task<readonly Commit[]> {
@@ -174,7 +218,7 @@ export class EventService implements SimService {
     yield* this.catchUp(client, log);
     const state = new Map<string, readonly Commit[]>();
     for (const stream of streams) state.set(stream, yield* this.read(log(), stream, 0));
-    const entries = yield* entriesOf(client, log(), "first", { outcomes: true });
+    const entries = yield* entriesOf(client, log(), "first", { refused: "marked" });
     this.history.checkEnd(
       state,
       entries.filter(({ refused }) => !refused).map(({ index }) => index),

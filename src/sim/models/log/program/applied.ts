@@ -9,6 +9,7 @@ export interface AppliedCommand {
   readonly body: Uint8Array;
   readonly outcome: Uint8Array;
   readonly by: NodeId;
+  readonly isLegacy: boolean;
 }
 
 /** The program instance of one node's current process. */
@@ -24,6 +25,8 @@ export interface Running<P> {
 export class AppliedCommands<P extends Application> {
   readonly byIndex: Map<number, AppliedCommand> = new Map();
   readonly running: Map<NodeId, Running<P>> = new Map();
+  /** The first command that was applied by the current rules. */
+  firstStrict: number | undefined;
   private readonly report: Report;
   private readonly reference: ReferenceCheck | undefined;
 
@@ -48,8 +51,12 @@ export class AppliedCommands<P extends Application> {
         isWriting = false;
       }
     }
-    const { keptOutcomesMax } = program;
+    const { keptOutcomesMax, logFormat } = program;
     return {
+      ...(logFormat !== undefined && { logFormat }),
+      ...(program.isRefusalOutcome && {
+        isRefusalOutcome: (outcome) => program.isRefusalOutcome?.(outcome) === true,
+      }),
       ...(keptOutcomesMax !== undefined && { keptOutcomesMax }),
       apply: (command) => {
         const outcome = this.applyAndCheck(node, program, command);
@@ -85,10 +92,18 @@ export class AppliedCommands<P extends Application> {
       throw error;
     }
     const first = this.byIndex.get(command.index);
+    const isLegacy = command.isLegacy === true;
     if (first === undefined) {
-      this.byIndex.set(command.index, { body, outcome, by });
+      this.byIndex.set(command.index, { body, outcome, by, isLegacy });
+      if (!isLegacy) this.firstStrict ??= command.index;
       this.reference?.apply({ ...command, body }, outcome);
-    } else if (!sameBytes(first.outcome, outcome)) {
+    } else if (first.isLegacy !== isLegacy)
+      this.fail(
+        "same-outcomes",
+        `${first.by} and ${by} apply command ${command.index} by different rules`,
+        "",
+      );
+    else if (!sameBytes(first.outcome, outcome)) {
       const earlier = first.by === by ? " before its restart" : "";
       const details = `${first.by} returned ${previewBytes(first.outcome)}${earlier}, and ${by} returned ${previewBytes(outcome)}`;
       this.fail(

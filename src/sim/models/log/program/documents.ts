@@ -1,13 +1,17 @@
-import { Refusal } from "../../../../core/program/json-outcome.ts";
+import type { Command } from "../../../../core/commitlog/application.ts";
+import { encodeOutcome, Refusal } from "../../../../core/program/json-outcome.ts";
 import { type LogPosition, Program } from "../../../../core/program/program.ts";
 import type { StateMap } from "../../../../core/program/state-map.ts";
 
 /** A stored value: a number, or an object that commands edit in place. */
 export type Document = number | { readonly text: string; readonly notes: { readonly marks: number[] }[] };
 
-/** One step of a command. `size` is the length of the text that `put` generates. */
+/**
+ * One step of a command. `size` is the length of the text that `put` generates. Under legacy rules, `share` and `spoil`
+ * would make replicas diverge, and do nothing. Each of them is the last step of its command.
+ */
 export type Step = readonly [
-  operation: "put" | "count" | "mark" | "markAll" | "delete" | "get" | "list" | "refuse",
+  operation: "put" | "count" | "mark" | "markAll" | "delete" | "get" | "list" | "refuse" | "share" | "spoil",
   map: 0 | 1,
   key: string,
   size: number,
@@ -35,11 +39,32 @@ export function mark(value: Document | undefined, index: number): void {
   if (marks !== undefined && marks.push(index) > 3) marks.shift();
 }
 
+/** What `spoil` stores. JSON preserves none of them. */
+const spoilers: readonly (() => unknown)[] = [
+  () => new Set([1]),
+  () => [1].values(),
+  () => new RangeError("spoilt"),
+  () => Number.NaN,
+  () => [undefined],
+];
+/** The key under which `share` stores an object that another key has. */
+export const sharedKey = "k0";
+
 /** A program that uses all of `Program` and `StateMap`. Its state spans many snapshot chunks. */
 export class Documents extends Program<DocumentsCommand, unknown[]> {
   /** Scaled down to a few seconds of commands, so that retries arrive before, at and after their eviction. */
   readonly keptOutcomesMax = 192;
   private readonly tables = [this.map<Document>("drafts"), this.map<Document>("published")] as const;
+  private isLegacy = false;
+
+  /** The text of a refusal for `spoil` is not modelled. */
+  override apply(command: Command): Uint8Array {
+    this.isLegacy = command.isLegacy === true;
+    const outcome = super.apply(command);
+    const isSpoilt =
+      this.isRefusalOutcome(outcome) && new TextDecoder().decode(outcome).includes("JSON does not");
+    return isSpoilt ? encodeOutcome({ refused: "spoilt" }) : outcome;
+  }
 
   check(input: unknown): DocumentsCommand {
     if (!Array.isArray((input as { steps?: unknown } | null)?.steps))
@@ -74,6 +99,15 @@ export class Documents extends Program<DocumentsCommand, unknown[]> {
         return JSON.stringify(summaryOf(map.get(key)));
       case "list":
         return [...map.keys()].join();
+      case "share":
+        return this.isLegacy ? null : map.set(sharedKey, map.get(key) ?? 0).size;
+      case "spoil": {
+        if (this.isLegacy) return null;
+        const [value, spoiler] = [map.get(key), spoilers[size % spoilers.length]?.()];
+        if (typeof value === "object") (value.notes as unknown[]).push(spoiler);
+        else map.set(key, spoiler as Document);
+        return null;
+      }
       case "refuse":
         throw new Refusal(`refused at ${key}`);
     }
@@ -101,7 +135,6 @@ export class Documents extends Program<DocumentsCommand, unknown[]> {
   }
 }
 
-/** Draws a command. One that is refused edits nothing in place, because that is not rolled back. */
 export function drawCommand(draw: (below: number) => number): DocumentsCommand {
   const pick = <T>(values: readonly T[]): T => values[draw(values.length)] as T;
   if (draw(40) === 0) {
@@ -123,20 +156,36 @@ export function drawCommand(draw: (below: number) => number): DocumentsCommand {
     ]);
     return { raw: pick([`{"steps":[],"note":${note}}`, `{"steps":[],"note":${note}}`, "null", "{", "{}"]) };
   }
-  const isRefused = draw(5) === 0;
-  const changes = ["put", "put", "put", "count", "delete", "delete", "list"] as const;
-  const steps = Array.from({ length: 1 + draw(4) }, (): Step => {
-    const operation = isRefused
-      ? pick(changes)
-      : pick([...changes, "mark", "mark", "mark", "get", "get", "get"] as const);
+  const operations = [
+    "put",
+    "put",
+    "put",
+    "count",
+    "delete",
+    "delete",
+    "list",
+    "mark",
+    "mark",
+    "mark",
+    "get",
+    "get",
+    "get",
+  ] as const;
+  const stepOf = (operation: Step[0], size: number): Step => [
+    operation,
+    pick([0, 1] as const),
+    `k${draw(20)}`,
+    size,
+  ];
+  const steps = Array.from({ length: 1 + draw(4) }, () =>
     // Rarely, a value that is larger than a chunk.
-    const size = draw(400) === 0 ? 200_000 : pick([0, 10, 500, 9_000]);
-    return [
-      !isRefused && draw(30) === 0 ? "markAll" : operation,
-      pick([0, 1] as const),
-      `k${draw(20)}`,
-      size,
-    ];
-  });
-  return { steps: isRefused ? [...steps, ["refuse", 0, `k${draw(20)}`, 0]] : steps };
+    stepOf(
+      draw(30) === 0 ? "markAll" : pick(operations),
+      draw(400) === 0 ? 200_000 : pick([0, 10, 500, 9_000]),
+    ),
+  );
+  if (draw(3) > 0) return { steps };
+  return {
+    steps: [...steps, stepOf(pick(["refuse", "refuse", "refuse", "share", "spoil"] as const), draw(100))],
+  };
 }

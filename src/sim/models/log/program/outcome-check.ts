@@ -32,7 +32,7 @@ export class OutcomeCheck {
     index: number,
     outcome: Uint8Array,
   ): { index: number; expected: Uint8Array; found: Uint8Array | undefined } | undefined {
-    this.program.apply(unchainedRecord({ index, term: 1, pos: 0 }, outcome));
+    this.program.apply(unchainedRecord({ index, term: 1, pos: 0 }, outcome), 1);
     if (this.recent.unshift([index, outcome]) > retriedMax) this.recent.pop();
     if (++this.commands % commandsPerRestore === 0) this.restart(index);
     for (const [age, [index, expected]] of this.recent.entries()) {

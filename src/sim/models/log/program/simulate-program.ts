@@ -14,6 +14,8 @@ import type { Role, ServiceWorld, SimService } from "../../../engine/service.ts"
 import { coreNode } from "../core-node.ts";
 import { AppliedCommands, previewBytes } from "./applied.ts";
 import { droppingResponses } from "./dropped-responses.ts";
+import { ProgramUpgrade } from "./program-upgrade.ts";
+import { Projection } from "./projection.ts";
 import { type ProgramReference, ReferenceCheck } from "./reference-check.ts";
 
 const group: GroupId = groupId("program");
@@ -34,6 +36,8 @@ export interface ProgramPlan<P extends Application> {
   readonly wrong?: (program: P) => string | undefined;
   /** Creates a model whose outcomes the program must match. Its snapshots are then tested continuously, too. */
   readonly reference?: () => ProgramReference;
+  /** With true, the nodes start with `compatibleWith=0.5`, and are restarted without it during the run. */
+  readonly upgrades?: boolean;
 }
 
 /**
@@ -89,6 +93,8 @@ class ProgramService<P extends Application> implements SimService {
   private readonly plan: ProgramPlan<P>;
   private readonly applied: AppliedCommands<P>;
   private readonly proposals = new Map<string, Proposals>();
+  private readonly upgrade: ProgramUpgrade | undefined;
+  private projection: Projection | undefined;
   /** The highest command index that was acknowledged to a client. */
   private lastAcked = -1;
   private pending = 0;
@@ -101,17 +107,34 @@ class ProgramService<P extends Application> implements SimService {
       world,
       plan.reference && new ReferenceCheck(plan.reference(), plan.application, world),
     );
+    this.upgrade = plan.upgrades === true ? new ProgramUpgrade(world) : undefined;
     this.roles = {
       node: {
         groups: [group],
         createNode: (spec, ports) =>
-          coreNode(spec, ports, () => this.applied.watch(spec.node, plan.application())),
+          coreNode({ ...spec, compatibleWith: this.upgrade?.boot(spec.node) }, ports, () =>
+            this.applied.watch(spec.node, plan.application()),
+          ),
       },
     };
   }
 
   start(): void {
     for (let n = this.world.clients || clients; n > 0; n--) this.begin(this.world.client());
+    this.upgrade?.start(() => this.applied.firstStrict);
+    this.project();
+  }
+
+  private project(): void {
+    const example = this.plan.application();
+    if (example.isRefusalOutcome === undefined) return;
+    const host = this.world.client();
+    const peers = this.world.machines["node"] ?? [];
+    const client = new Client(clientConfig({ group, peers, name: host.name, findsNodes: true }), host);
+    this.projection = new Projection(client, host.clock, this.world, (index) => {
+      const command = this.applied.byIndex.get(index);
+      return command && example.isRefusalOutcome?.(command.outcome);
+    });
   }
 
   private begin(host: ClientHost): void {
@@ -212,6 +235,7 @@ class ProgramService<P extends Application> implements SimService {
 
   finish(): void {
     this.ended = true;
+    this.projection?.close();
   }
 
   waitingFor(): string | undefined {
