@@ -1,11 +1,14 @@
 # Backups of the services in log.yaml, streams.yaml and brokers.yaml. Delete the CronJobs of those that you do not run.
 # If you change a schedule, change the alert QuorumlogBackupOld too.
+# Each job keeps the generations of seven days, and at least three: see --keep-for and --keep. It fails unless its
+# backup is whole and current.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: quorumlog-backups
 spec:
   # Choose a storage class that does not share the fate of the servers' volumes, such as NFS or a mounted bucket.
+  # It needs space for the data, and for all that is deleted or expires within seven days.
   accessModes: [ReadWriteMany]
   resources:
     requests: { storage: 500Gi }
@@ -44,7 +47,6 @@ spec:
               args:
                 - --data=/var/lib/quorumlog/node
                 - --to=/backups/log
-                - --require-current
                 - --timeout=60s
               resources:
                 requests: { memory: 320Mi }
@@ -89,7 +91,6 @@ spec:
               args:
                 - --data=/var/lib/quorumlog/metadata
                 - --to=/backups/metadata
-                - --require-current
                 - --timeout=60s
               resources:
                 requests: { memory: 320Mi }
@@ -128,7 +129,6 @@ spec:
               args:
                 - --namespace=distributedlog://metadata-0.metadata:2281,metadata-1.metadata:2281,metadata-2.metadata:2281/streams
                 - --to=/backups/streams
-                - --require-current
                 - --timeout=60s
               env:
                 - { name: QUORUMLOG_CLIENT_CA, value: /etc/quorumlog/ca.pem }
@@ -179,7 +179,6 @@ spec:
               args:
                 - --data=/var/lib/quorumlog/store
                 - --to=/backups/broker
-                - --require-current
                 - --timeout=60s
               resources:
                 requests: { memory: 320Mi }

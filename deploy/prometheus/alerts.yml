@@ -392,4 +392,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The backup {{ $labels.backup }}{{ $labels.cronjob }} is not proven to be newer than 13 hours.'
-          description: Read the log of the backup job. Check that its source is a running member, and check its clock.
+          description: Read the log of the backup job. It fails if its source is stale, if the backup would be incomplete, or if its generations have filled the destination. Check its clock too.

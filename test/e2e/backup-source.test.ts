@@ -37,32 +37,69 @@ describe("e2e: how current the backup of a Raft group is", function () {
     expect(proven.last).to.be.at.least(index);
     await cluster.nodes[1].kill();
     await client.append("third");
-    const refused = await backUp(1, "dated", "--require-current");
+    const refused = await backUp(1, "dated");
     expect([refused.code, refused.stderr]).to.satisfy(
       ([code, text]) => code === 1 && /not-current/.test(text),
     );
-    for (const result of [await backUp(1, "dated", "--json"), await verify("dated", "--json")]) {
+    for (const result of [
+      await backUp(1, "dated", "--allow-stale", "--json"),
+      await verify("dated", "--allow-stale", "--json"),
+    ]) {
       expect(result.stderr).to.match(/Warning: .* n1 .* is not running/);
       expect(jsonOf(result)).to.include({ current: false, asOf: proven.asOf, generation: 2 });
     }
-    expect((await verify("dated", "--require-current")).code).to.equal(1);
-    expect(String((await backUp(1, "undated")).stdout))
+    expect((await verify("dated")).stderr).to.match(/not-current[\s\S]*--allow-stale/);
+    expect(jsonOf(await verify("dated", "--generation", "1", "--json"))).to.include({ current: true });
+    expect(String((await backUp(1, "undated", "--allow-stale")).stdout))
       .to.contain("may be stale")
       .and.not.contain("as of");
   });
 
   it("does not trust a leader that has lost its majority", async () => {
     await cluster.nodes[2].kill();
-    const result = await backUp(0, "alone", "--timeout", "1s", "--json");
+    expect((await backUp(0, "alone", "--timeout", "1s")).stderr).to.contain("not-current");
+    const result = await backUp(0, "alone", "--timeout", "1s", "--allow-stale", "--json");
     expect(jsonOf(result)).to.include({ current: false, asOf: null });
     expect(result.stderr).to.match(/no leader|majority/);
     await Promise.all([1, 2].map((n) => cluster.nodes[n].start()));
   });
 
+  it("lists its generations, restores the chosen one, and remembers the retention", async () => {
+    const from = path.join(root, "generations");
+    const take = async (...more: string[]) => {
+      await client.append("entry");
+      return jsonOf(await backUp(0, "generations", "--json", "--timeout", "30s", ...more));
+    };
+    const restore = (...more: string[]) => quorumlog(["restore", "--from", from, ...more]);
+    const first = await take();
+    for (let n = 0; n < 2; n++) await take();
+    expect((await take()).generations).to.deep.equal([1, 2, 3, 4]);
+    expect(String((await restore("--list")).stdout)).to.match(
+      /^GENERATION.*\n(\d .* entries 0 to \d+ .* whole\n){4}$/,
+    );
+    const data = path.join(root, "first");
+    expect(jsonOf(await restore("--generation", "1", "--data", data, "--json"))).to.include({
+      generation: 1,
+      last: first.last,
+    });
+    await take("--keep", "2", "--keep-for", "0");
+    expect((await take()).generations).to.deep.equal([5, 6]);
+    expect(jsonOf(await verify("generations", "--json")).generations).to.deep.equal([5, 6]);
+    expect((await restore("--generation", "1", "--data", `${data}-again`)).stderr).to.contain(
+      "generations 5 to 6, not 1",
+    );
+    for (const nonsense of [
+      ["--keep", "0"],
+      ["--keep-for", "7"],
+      ["--allow-stale", "--require-current"],
+    ])
+      expect((await backUp(0, "generations", ...nonsense)).code).to.equal(64);
+  });
+
   it("refuses a removed node, whether it runs or not, unless that is allowed", async () => {
     await client.removeMember("n2");
     await eventually("the removal on n2", async () =>
-      (await backUp(2, "probe")).code === 1 ? true : undefined,
+      (await backUp(2, "probe")).stderr.includes("not-a-member") ? true : undefined,
     );
     for (const isRunning of [true, false]) {
       if (!isRunning) await cluster.nodes[2].kill();

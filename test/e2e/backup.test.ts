@@ -117,7 +117,8 @@ describe("e2e: backup and restore of streams and ledgers, with TLS and ACLs", fu
   it("refuses a corrupt copy, a cluster with data, and the silent loss of ACLs", async () => {
     const copy = path.join(source.root, "copy");
     fs.cpSync(backup, copy, { recursive: true });
-    fs.truncateSync(path.join(copy, "files", fs.readdirSync(path.join(copy, "files"))[0]), 20);
+    const victim = fs.readdirSync(path.join(copy, "files")).find((name) => name.includes(".ledger-"));
+    fs.truncateSync(path.join(copy, "files", victim), 20);
     const results = [
       await restore(copy, "--zk-enable-security"),
       await restore(backup),

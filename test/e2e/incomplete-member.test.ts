@@ -44,7 +44,8 @@ describe("e2e: members that lack retained entries", function () {
     JSON.parse((await quorumlog(["status", ...addresses(), "--json"])).stdout.toString()).problems;
   const until = (what: string, holds: () => Promise<boolean>) =>
     eventually(what, async () => (await holds()) || undefined, 40_000);
-  const backUp = (node: Server, to: string) => quorumlog(["backup", "--data", node.data, "--to", at(to)]);
+  const backUp = (node: Server, to: string, ...more: string[]) =>
+    quorumlog(["backup", "--data", node.data, "--to", at(to), ...more]);
   const indexesIn = async (data: string): Promise<number[]> => {
     const { stdout } = await quorumlog(["dump", "--data", data, "--json"]);
     return stdout
@@ -88,7 +89,9 @@ describe("e2e: members that lack retained entries", function () {
     const [holder, ...incomplete] = cluster.nodes;
     for (const node of cluster.nodes) await node.stop();
     for (const node of incomplete) await dropEntriesBeforeLatestSnapshot(node);
-    expect((await backUp(incomplete[0], "backup")).stderr).to.include("is not a complete copy");
+    expect((await backUp(incomplete[0], "backup", "--allow-stale")).stderr).to.include(
+      "is not a complete copy",
+    );
     const recover = ["recover", "--data", at("recovered"), "--from", incomplete[0].data, "--yes"];
     expect((await quorumlog(recover)).stderr).to.include("--accept-loss");
     fs.cpSync(holder.data, at("holder"), {
@@ -144,7 +147,9 @@ describe("e2e: members that lack retained entries", function () {
     await client.append("still writable");
     await until("a backup", async () => (await backUp(node, "earlier")).code === 0);
     expect(await restored("earlier")).to.include.members([index, after]);
-    expect((await backUp(node, "later")).stderr).to.include(`to ${index}, because no member has`);
+    const refused = await backUp(node, "later");
+    expect(refused.code).to.equal(1);
+    expect(refused.stderr).to.include(`to ${index}, because no member has`).and.include("--allow-incomplete");
     await client.acceptLoss(index, { force: true });
     await until("a healthy group", async () => (await problems()).length === 0);
     expect(await backUp(node, "later")).to.include({ code: 0, stderr: "" });
@@ -163,15 +168,15 @@ describe("e2e: members that lack retained entries", function () {
     );
     await node.stop();
     fs.writeFileSync(path.join(node.data, snapshotsOf(node).sort()[0]), "corrupt");
-    expect((await backUp(node, "of-a-log")).code).to.equal(0);
+    expect((await backUp(node, "of-a-log", "--allow-stale")).code).to.equal(0);
     const { root, name } = findLog(node.data);
     fs.mkdirSync(path.join(root, name, "index"));
     const recovery = await quorumlog(["recover", "--data", at("recovered"), "--from", node.data, "--yes"]);
-    for (const { stderr } of [await backUp(node, "of-a-broker"), recovery])
+    for (const { stderr } of [await backUp(node, "of-a-broker", "--allow-stale"), recovery])
       expect(stderr).to.include("has no intact snapshot at the log's start");
   });
 
-  it("report entries that none of them has, which block no stop and no backup", async () => {
+  it("report entries that none of them has, which block no stop, and no backup that accepts the loss", async () => {
     const [node] = cluster.nodes;
     expect((await backUp(node, "earlier")).code).to.equal(0);
     for (const one of cluster.nodes) await one.stop();
@@ -198,10 +203,12 @@ describe("e2e: members that lack retained entries", function () {
       snapshots.filter((name) => !path.basename(name).startsWith("1-")),
       "snapshots after the loss",
     ).to.deep.equal([]);
-    const later = await backUp(node, "later");
+    expect((await backUp(node, "later")).stderr).to.include("not-whole");
+    const later = await backUp(node, "later", "--allow-incomplete");
     expect([later.code, later.stderr.includes("the backup lacks entries")]).to.deep.equal([0, true]);
 
-    const verified = await quorumlog(["backup", "--verify", at("later"), "--json"]);
+    expect((await quorumlog(["backup", "--verify", at("later")])).stderr).to.include("not-whole");
+    const verified = await quorumlog(["backup", "--verify", at("later"), "--allow-incomplete", "--json"]);
     expect(JSON.parse(verified.stdout.toString()).warnings[0]).to.include("the backup lacks entries");
 
     const [{ advice }] = await problems();

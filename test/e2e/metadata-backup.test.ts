@@ -57,7 +57,7 @@ describe("e2e: a backup of a metadata server", function () {
 
   it("is restored on another server only if that one is named", async () => {
     const [backup, data] = [path.join(ensemble.root, "incremental"), path.join(ensemble.root, "second")];
-    await backUpLog(ensemble.servers[0].data, backup, () => undefined);
+    await backUpLog(ensemble.servers[0].data, backup, () => undefined, { allowStale: true });
     fs.mkdirSync(data);
     fs.writeFileSync(path.join(data, "myid"), "2\n");
     const restore = (id?: string) =>

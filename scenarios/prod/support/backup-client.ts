@@ -52,7 +52,7 @@ export default async function run(sim: Sim): Promise<BackupResult> {
         sim,
         isDump
           ? ["dump", "--data", "data/n0", "--out", backup]
-          : ["backup", "--data", "data/n0", "--to", "incremental"],
+          : ["backup", "--data", "data/n0", "--to", "incremental", "--allow-stale", "--keep-for", "0"],
       );
       if (code !== undefined) n += 1;
       if (code !== 0 || acknowledged.length === 0) continue;

@@ -9,6 +9,7 @@ import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { ProgressLine } from "../../prod/base/progress-line.ts";
 import type { ClientRun } from "../client/run.ts";
 import { printError } from "../command/report.ts";
+import { table } from "../log/log-output.ts";
 
 /** Runs long work with a progress line. Ctrl-C stops it at its next step. */
 export async function withProgress<T>(
@@ -48,20 +49,43 @@ export function printWarnings({ warnings }: Summary): void {
   for (const warning of warnings) printError(`Warning: ${escapeControls(warning)}.`);
 }
 
+/** Why a backup is incomplete; undefined if it is whole. */
+export function omissionOf({ contents }: Manifest): string | undefined {
+  if (contents.kind === "log")
+    return (
+      contents.lacks &&
+      `the backup lacks ${describeEntries([contents.lacks])}, because no member has some or all of them`
+    );
+  if (!contents.acls?.incomplete) return undefined;
+  return `the ACLs of ${counted(contents.acls.incomplete, "znode")} could be read only in part, or not at all. Set them again after a restore, or back up with a --login that may change them`;
+}
+
+/** One row for each generation. */
+export function generationsTable(generations: readonly Manifest[]): string {
+  const rows = generations.map((one) => {
+    const { contents } = one;
+    const flaws = [freshnessOf(one).doubt && "stale", omissionOf(one) && "incomplete"].filter(Boolean);
+    return [
+      String(one.generation),
+      new Date(one.startedAtMs).toISOString(),
+      contents.kind === "log"
+        ? `entries ${contents.first} to ${contents.last}`
+        : `${counted(contents.streams, "stream")}, ${counted(contents.ledgers, "ledger")}`,
+      bytesText(one.bytes),
+      flaws.join(", ") || "whole",
+    ];
+  });
+  return table(["GENERATION", "STARTED", "CONTENTS", "SIZE", "STATE"], rows);
+}
+
 /** What a backup holds, and how current it is. */
 export function summaryOf(manifest: Manifest): Summary {
   const { contents, startedAtMs, generation, bytes } = manifest;
   const { asOfMs, doubt } = freshnessOf(manifest);
   const asOf = asOfMs === undefined ? null : new Date(asOfMs).toISOString();
   const warnings = doubt === undefined ? [] : [`the backup may lack acknowledged entries, because ${doubt}`];
-  if (contents.kind === "log" && contents.lacks !== undefined)
-    warnings.push(
-      `the backup lacks ${describeEntries([contents.lacks])}, because no member has some or all of them`,
-    );
-  if (contents.kind === "ledgers" && contents.acls?.incomplete)
-    warnings.push(
-      `the ACLs of ${counted(contents.acls.incomplete, "znode")} could be read only in part, or not at all. Set them again after a restore, or back up with a --login that may change them`,
-    );
+  const omission = omissionOf(manifest);
+  if (omission !== undefined) warnings.push(omission);
   const startedAt = new Date(startedAtMs).toISOString();
   const common = { startedAt, asOf, current: doubt === undefined, warnings, generation, bytes };
   const tail = `(${bytesText(bytes)})${asOf === null ? ", which may be stale" : ` as of ${asOf}`}`;
@@ -73,18 +97,19 @@ export function summaryOf(manifest: Manifest): Summary {
       warnings,
     };
   }
-  const { kind, root, namespaces, streams, ledgers, entries } = contents;
+  const { kind, root, namespaces, excluded = [], streams, ledgers, entries } = contents;
   return {
     fields: {
       kind,
       root,
       namespaces: namespaces.map(({ path }) => path),
+      excluded,
       streams,
       ledgers,
       entries,
       ...common,
     },
-    text: `${counted(streams, "stream")} and ${counted(ledgers, "ledger")} ${tail}`,
+    text: `${counted(streams, "stream")} and ${counted(ledgers, "ledger")} ${tail}${excluded.length > 0 ? `, without the streams of ${escapeControls(excluded.join(", "))}` : ""}`,
     warnings,
   };
 }

@@ -1,5 +1,6 @@
 import { Command, Option } from "commander";
 import type { BackupReader } from "../../core/backup/backup-reader.ts";
+import { generationsOf } from "../../core/backup/generations.ts";
 import type { LedgerContents } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
@@ -19,12 +20,15 @@ import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 import { idOf } from "../log/log-options.ts";
-import { printWarnings, summaryOf, withProgress } from "./output.ts";
+import { generationOption } from "./options.ts";
+import { generationsTable, printWarnings, summaryOf, withProgress } from "./output.ts";
 
 const closing = `
 Examples:
   quorumlog restore --from backups/log --data data/n0
   quorumlog restore --from backups/streams --metadata zk1:2181
+  quorumlog restore --from backups/log --list
+  quorumlog restore --from backups/log --generation 12 --data data/n0
 
 The backup is verified first. An interrupted restore is refused by servers and clients: run the command again.
 --timeout limits each wait for a server.
@@ -32,6 +36,8 @@ ${exitCodesHelp}`;
 
 interface Values {
   readonly from: string;
+  readonly generation?: number;
+  readonly list?: boolean;
   readonly data?: string;
   readonly selfId?: NodeId;
   readonly metadata?: string;
@@ -51,6 +57,16 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
   const program = new Command("quorumlog restore")
     .description("Restore a backup into an empty data directory, or an empty bookie cluster.")
     .requiredOption("--from <directory>", "the backup")
+    .addOption(generationOption("restore this generation (default: the newest)"))
+    .addOption(
+      new Option("--list", "only list the generations").conflicts([
+        "generation",
+        "data",
+        "metadata",
+        "namespace",
+        "reset",
+      ]),
+    )
     .addOption(
       new Option(
         "--data <directory>",
@@ -80,16 +96,37 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
     .option("--yes", "do not ask before --reset deletes them")
     .addHelpText("after", closing);
   return withClientOptions(withClusterOptions(program)).action(async (values: Values) =>
-    finish(await runClient(program, (run) => (values.reset ? reset : restore)(run, values))),
+    finish(
+      await runClient(program, (run) => (values.list ? list : values.reset ? reset : restore)(run, values)),
+    ),
   );
+}
+
+async function list(run: ClientRun, { from }: Values): Promise<void> {
+  const generations = await withBackup(
+    from,
+    () => undefined,
+    async ({ manifest }) => generationsOf(manifest),
+  );
+  if (!run.json) return await run.print({}, generationsTable(generations));
+  for (const one of generations) await run.print(summaryOf(one).fields, "");
+}
+
+function chosen(newest: BackupReader, { generation }: Values): BackupReader {
+  return generation === undefined ? newest : newest.select(generation);
 }
 
 async function restore(run: ClientRun, values: Values): Promise<void> {
   const { from, data, selfId } = values;
   const { fields, text, advice } = await withProgress(run, (progress) =>
-    withBackup(from, progress, async (backup) => {
+    withBackup(from, progress, async (newest) => {
+      const backup = chosen(newest, values);
       const { contents } = backup.manifest;
-      const summary = summaryOf(backup.manifest);
+      const described = summaryOf(backup.manifest);
+      const summary = {
+        ...described,
+        text: `${described.text} from generation ${backup.manifest.generation}`,
+      };
       printWarnings(summary);
       if (contents.kind === "ledgers") {
         await restoreLedgers(backup, contents, await targetOf(run, contents, values));
@@ -110,10 +147,10 @@ async function restore(run: ClientRun, values: Values): Promise<void> {
 
 async function reset(run: ClientRun, values: Values): Promise<void> {
   const { from } = values;
-  const { contents } = await withBackup(
+  const { contents, generation } = await withBackup(
     from,
     () => undefined,
-    async ({ manifest }) => manifest,
+    async (newest) => chosen(newest, values).manifest,
   );
   if (contents.kind !== "ledgers")
     throw new UsageError(`--reset needs a backup of ledgers or streams, and ${from} is not one`);
@@ -122,7 +159,7 @@ async function reset(run: ClientRun, values: Values): Promise<void> {
   const what = `the metadata of all ledgers and streams in ${listed([target.root, ...namespaces])}`;
   await run.confirm(`Delete ${what}? Only what is in the backup can be restored.`);
   await withProgress(run, (progress) =>
-    withBackup(from, progress, (backup) => resetLedgers(backup, contents, target)),
+    withBackup(from, progress, (backup) => resetLedgers(backup.select(generation), contents, target)),
   );
   await run.print(
     { root: target.root, namespaces },

@@ -2,6 +2,7 @@ import { forEachInPool, type Task, wait, withoutWaiting } from "../base/task.ts"
 import { type Disk, DiskFault, isMissing } from "../io/disk.ts";
 import { readWholeFile } from "../ledger/bookie/small-file.ts";
 import { BackupFault, corruptBackup } from "./fault.ts";
+import { generationsOf } from "./generations.ts";
 import type { BackupLease } from "./lease.ts";
 import { decodeChecked, isManifestName, type Manifest, manifestName } from "./manifest.ts";
 import { type BackupFile, type RecordVisitor, readRecords } from "./record-file.ts";
@@ -27,7 +28,7 @@ export const filesName = "files";
 /** The generation that wrote the file, its number in that generation, and what it holds. */
 export const backupFilePattern: RegExp = /^\d+-\d+\.(catalog|snapshot|log|imported|ledger-\d+)$/;
 
-/** A complete backup. Every method may throw BackupFault corrupt-backup. */
+/** One generation of a backup; by default the newest. Every method may throw BackupFault corrupt-backup. */
 export class BackupReader<Item extends CatalogItem = CatalogItem> {
   readonly directory: BackupDirectory;
   readonly manifest: Manifest;
@@ -50,6 +51,24 @@ export class BackupReader<Item extends CatalogItem = CatalogItem> {
     throw new BackupFault("incomplete-backup", `${directory.path} has no ${manifestName}: ${why}`);
   }
 
+  /** This generation and the earlier ones, oldest first. */
+  get generations(): readonly BackupReader<Item>[] {
+    return generationsOf(this.manifest).map((one) => new BackupReader(this.directory, one));
+  }
+
+  /** @throws BackupFault no-such-generation. */
+  select(generation: number): BackupReader<Item> {
+    const { generations, directory } = this;
+    const found = generations.find(({ manifest }) => manifest.generation === generation);
+    if (found !== undefined) return found;
+    const [first, last] = [generations[0]?.manifest.generation, this.manifest.generation];
+    const kept = first === last ? `only generation ${last}` : `generations ${first} to ${last}`;
+    throw new BackupFault(
+      "no-such-generation",
+      `${directory.path} has ${kept}, not ${generation}: \`quorumlog restore --list\` describes them`,
+    );
+  }
+
   read(file: BackupFile, visit: RecordVisitor): Task<void> {
     return readFile(this.directory, file, visit);
   }
@@ -61,11 +80,39 @@ export class BackupReader<Item extends CatalogItem = CatalogItem> {
     );
   }
 
-  /** Reads every byte. */
-  verify(): Task<void> {
-    return this.forEachItem(({ files }) =>
-      forEachInPool(files, 1, (file) => verifyFile(this.directory, file)),
-    );
+  /**
+   * Reads every byte of this generation.
+   * @param intact the names of the files that need not be read again. Those that are verified are added.
+   */
+  verify(intact: Set<string> = new Set()): Task<void> {
+    const { directory } = this;
+    return this.forEachItem(function* ({ files }) {
+      for (const file of files) {
+        if (!intact.has(file.name)) yield* verifyFile(directory, file);
+        intact.add(file.name);
+      }
+    });
+  }
+
+  /** Verifies all generations, and reads each shared file once. The fault names those that can still be restored. */
+  *verifyAll(): Task<void> {
+    const intact = new Set<string>();
+    const usable: number[] = [];
+    const corrupt: number[] = [];
+    let fault: BackupFault | undefined;
+    for (const one of this.generations) {
+      try {
+        yield* one.verify(intact);
+        usable.push(one.manifest.generation);
+      } catch (error) {
+        if (!(error instanceof BackupFault)) throw error;
+        corrupt.push(one.manifest.generation);
+        fault = error;
+      }
+    }
+    if (fault === undefined) return;
+    const lists = `Corrupt generations: ${corrupt.join(", ")}. Intact generations: ${usable.join(", ") || "none"}`;
+    throw new BackupFault("corrupt-backup", `${fault.message}.\n${lists}`);
   }
 }
 
@@ -78,7 +125,7 @@ function* newestManifest(directory: BackupDirectory): Task<Manifest | undefined>
     const bytes = yield* readWholeFile(disk, `${path}/${name}`);
     try {
       const manifest = bytes && decodeChecked<Manifest>(name, bytes);
-      if (manifest !== undefined && manifest.generation > (newest?.generation ?? 0)) newest = manifest;
+      if (manifest !== undefined && (newest === undefined || isNewer(manifest, newest))) newest = manifest;
     } catch (error) {
       if (!(error instanceof BackupFault)) throw error;
       fault ??= error;
@@ -86,6 +133,11 @@ function* newestManifest(directory: BackupDirectory): Task<Manifest | undefined>
   }
   if (newest === undefined && fault !== undefined) throw fault;
   return newest;
+}
+
+/** A manifest is written again, with the same generation, only to expire earlier ones. */
+function isNewer(one: Manifest, other: Manifest): boolean {
+  return (one.generation - other.generation || generationsOf(other).length - generationsOf(one).length) > 0;
 }
 
 /** `backup.json` comes first, because version 0.4 ignores the others. */

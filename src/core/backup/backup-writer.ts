@@ -1,5 +1,5 @@
 import { assert } from "../base/assert.ts";
-import { type Task, wait, withoutWaiting } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { utf8 } from "../base/utf8.ts";
 import { DiskFault, type DiskFile } from "../io/disk.ts";
 import { asFault } from "../io/faults.ts";
@@ -12,9 +12,18 @@ import {
   filesName,
 } from "./backup-reader.ts";
 import { BackupFault, corruptBackup } from "./fault.ts";
-import { KeptFiles, notePattern } from "./kept-files.ts";
-import { encodeChecked, isManifestName, type Manifest, manifestName, ownManifestName } from "./manifest.ts";
+import { generationsOf, withoutExpired } from "./generations.ts";
+import { KeptFiles } from "./kept-files.ts";
+import {
+  encodeChecked,
+  isManifestName,
+  type Manifest,
+  manifestName,
+  ownManifestName,
+  type Retention,
+} from "./manifest.ts";
 import { type BackupFile, RecordWriter } from "./record-file.ts";
+import { guardGenerations, listFiles, removeUnused } from "./unused-files.ts";
 
 /** The generation that is being written. */
 export interface BackupWriter<Item extends CatalogItem> {
@@ -30,32 +39,56 @@ export interface BackupWriter<Item extends CatalogItem> {
 
 type Fill<Item extends CatalogItem> = (writer: BackupWriter<Item>) => Task<Manifest["contents"]>;
 
+export interface BackupRequest extends Pick<Manifest, "cluster" | "startedAtMs"> {
+  /** Changes the directory's retention. */
+  readonly retention?: Retention | undefined;
+}
+
 /**
- * Writes the next generation of a backup. No file of the previous one is changed, or deleted before the new
- * manifest is durable, so a crash leaves one of the two complete.
+ * Writes the next generation of a backup, and deletes those that have expired. No file is changed, or deleted while a
+ * durable manifest may refer to it, so a crash leaves every listed generation complete.
  * @throws BackupFault wrong-backup, corrupt-backup, lock-lost.
  */
 export function* writeBackup<Item extends CatalogItem>(
   directory: BackupDestination,
-  source: Pick<Manifest, "cluster" | "startedAtMs">,
+  { cluster, startedAtMs, retention: changes }: BackupRequest,
   fill: Fill<Item>,
 ): Task<Manifest> {
-  const previous = yield* findPrevious<Item>(directory, source.cluster);
-  const generation = (previous?.manifest.generation ?? 0) + 1;
-  const kept = yield* KeptFiles.begin(directory, source.cluster, generation);
-  yield* removeUnused(directory, previous, kept.names);
+  const found = yield* findPrevious(directory, cluster);
+  const generation = (found?.generation ?? 0) + 1;
+  const retention = { ...found?.retention, ...changes };
+  const kept = yield* KeptFiles.begin(directory, cluster, generation);
+  yield* removeUnused(directory, found, kept.names);
+  const before = found && (yield* applyRetention(directory, { ...found, retention }, kept));
   let manifest: Manifest;
   try {
-    manifest = { ...source, generation, ...(yield* writeFiles(directory, generation, previous, kept, fill)) };
+    const previous = before && new BackupReader<Item>(directory, before);
+    const written = yield* writeFiles(directory, generation, previous, kept, fill);
+    const earlier = before === undefined ? [] : generationsOf(before);
+    manifest = withoutExpired({ cluster, startedAtMs, generation, ...written, retention, earlier });
   } catch (error) {
-    yield* keepProgress(directory, previous, kept);
+    yield* keepProgress(directory, before, kept);
     throw error;
   }
   yield* commit(directory, manifest);
-  // A reader may be using the previous generation. The next backup then deletes it.
-  if (!(yield* directory.lease.hasReaders()))
-    yield* removeUnused(directory, new BackupReader(directory, manifest), []);
+  yield* removeUnused(directory, manifest, []);
   return manifest;
+}
+
+/** A retention that the user has shortened applies before anything is copied, so that it can free a full disk. */
+function* applyRetention(directory: BackupDestination, manifest: Manifest, kept: KeptFiles): Task<Manifest> {
+  const pruned = withoutExpired(manifest);
+  if (generationsOf(pruned).length === generationsOf(manifest).length) return manifest;
+  try {
+    yield* commit(directory, pruned);
+  } catch (error) {
+    if (!(error instanceof DiskFault && error.code === "full")) throw error;
+    // The files of failed attempts have taken the last space.
+    yield* kept.discard(() => true);
+    yield* commit(directory, pruned);
+  }
+  yield* removeUnused(directory, pruned, kept.names);
+  return pruned;
 }
 
 function* writeFiles<Item extends CatalogItem>(
@@ -99,7 +132,7 @@ function* writeFiles<Item extends CatalogItem>(
 /** @throws BackupFault lock-lost, which explains the failure. Other faults would only hide it. */
 function* keepProgress(
   directory: BackupDestination,
-  previous: BackupReader | undefined,
+  previous: Manifest | undefined,
   kept: KeptFiles,
 ): Task<void> {
   try {
@@ -116,13 +149,15 @@ function* keepProgress(
  * Commits under a new name, because some mounts cannot replace a file, or not atomically. The manifest then replaces
  * `backup.json` where that is possible.
  */
-function* commit({ disk, path, lease }: BackupDestination, manifest: Manifest): Task<void> {
+function* commit(directory: BackupDestination, manifest: Manifest): Task<void> {
+  const { disk, path, lease } = directory;
+  if (generationsOf(manifest).length > 1) yield* guardGenerations(directory);
   const bytes = encodeChecked(manifest);
   const sync = (): Task<void> => wait<void>((done) => disk.syncDirectory(path, done));
   const others = (yield* wait<readonly string[]>((done) => disk.list(path, done))).filter(
     (name) => isManifestName(name) && name !== manifestName,
   );
-  const own = ownManifestName(lease.token);
+  const own = ownManifestName(lease.newToken());
   yield* lease.publish(own, bytes);
   yield* sync();
   try {
@@ -135,45 +170,23 @@ function* commit({ disk, path, lease }: BackupDestination, manifest: Manifest): 
   for (const name of others) yield* lease.remove(name);
 }
 
-/** @returns the complete backup in the directory. */
-function* findPrevious<Item extends CatalogItem>(
-  directory: BackupDirectory,
-  cluster: string,
-): Task<BackupReader<Item> | undefined> {
+/** @returns the manifest of the directory, which is then durable. */
+function* findPrevious(directory: BackupDestination, cluster: string): Task<Manifest | undefined> {
   const { disk, path } = directory;
-  const previous = yield* BackupReader.find<Item>(directory);
+  const previous = (yield* BackupReader.find(directory))?.manifest;
   // Otherwise a scheduled backup of a new, empty cluster would erase the backup that it is to be restored from.
-  if (previous !== undefined && previous.manifest.cluster !== cluster)
+  if (previous !== undefined && previous.cluster !== cluster)
     throw new BackupFault("wrong-backup", `${path} holds a backup of another cluster: use a new directory`);
   yield* wait<void>((done) => disk.makeDirectory(`${path}/${filesName}`, done));
-  yield* refuseLostManifest(directory, previous?.manifest.generation ?? 0);
+  yield* refuseLostManifest(directory, previous?.generation ?? 0);
   // The process that renamed the manifest may have been killed before it synced the name.
   yield* wait<void>((done) => disk.syncDirectory(path, done));
   return previous;
 }
 
 /** An interrupted backup leaves files of the next generation. Later files belong to one that was complete. */
-function* refuseLostManifest({ disk, path }: BackupDirectory, generation: number): Task<void> {
-  const names = yield* wait<readonly string[]>((done) => disk.list(`${path}/${filesName}`, done));
+function* refuseLostManifest(directory: BackupDestination, generation: number): Task<void> {
+  const names = yield* listFiles(directory);
   if (names.some((name) => backupFilePattern.test(name) && Number.parseInt(name, 10) > generation + 1))
-    throw corruptBackup(`${path}/${manifestName}`, generation === 0 ? "is missing" : "is outdated");
-}
-
-function* removeUnused(
-  { disk, path, lease }: BackupDestination,
-  backup: BackupReader | undefined,
-  kept: readonly string[],
-): Task<void> {
-  const names = yield* wait<readonly string[]>((done) => disk.list(`${path}/${filesName}`, done));
-  const unused = new Set(names.filter((name) => backupFilePattern.test(name) || notePattern.test(name)));
-  for (const name of kept) unused.delete(name);
-  if (backup !== undefined) {
-    unused.delete(backup.manifest.catalog.name);
-    yield* backup.forEachItem(
-      withoutWaiting(({ files }) => {
-        for (const { name } of files) unused.delete(name);
-      }),
-    );
-  }
-  for (const name of unused) yield* lease.remove(`${filesName}/${name}`);
+    throw corruptBackup(`${directory.path}/${manifestName}`, generation === 0 ? "is missing" : "is outdated");
 }

@@ -5,6 +5,7 @@ import { readInstanceId } from "../ledger/metadata/cluster.ts";
 import { currentIdCounter, idCounterChanges } from "../ledger/metadata/ledger-ids.ts";
 import { RestoreRecords } from "../ledger/metadata/restore.ts";
 import { refuseUnfinishedRestore } from "../ledger/metadata/restore-marker.ts";
+import type { Binding } from "../stream/binding.ts";
 import { streamOfLedger } from "../stream/next-ledger.ts";
 import { decodeSegment } from "../stream/segment.ts";
 import { StreamStore } from "../stream/stream-store.ts";
@@ -14,15 +15,26 @@ import { type BackupWriter, writeBackup } from "./backup-writer.ts";
 import { type BackupCluster, type ClusterItem, itemsInFlightMax } from "./cluster.ts";
 import { BackupFault } from "./fault.ts";
 import { type CopiedLedger, LedgerBackup } from "./ledger-backup.ts";
-import type { LedgerContents, Manifest } from "./manifest.ts";
+import type { LedgerContents, Manifest, NamespaceRecord, Retention } from "./manifest.ts";
+import { findNamespaces } from "./namespace-search.ts";
 import { copyStream } from "./stream-backup.ts";
 
-export interface BackupScope extends Pick<LedgerContents, "namespaces"> {
-  /** Called for each ledger of a stream outside the namespaces, with the stream's znode. */
-  onForeignLedger(stream: string): void;
+export interface BackupScope {
+  /** The namespaces that the user has named. The others are searched for. */
+  readonly namespaces: readonly NamespaceRecord[];
+  /** Whether a namespace stores its streams on the bookies that are backed up. */
+  isOnCluster(binding: Binding): boolean;
+  /** The paths of namespaces whose streams are omitted. Their ledgers are copied like any other. */
+  readonly excluded?: readonly string[] | undefined;
+  /** Accept ACLs that can be read only in part. */
+  readonly allowIncomplete?: boolean | undefined;
+  readonly retention?: Retention | undefined;
 }
 
-/** Copies all ledgers of a cluster, and the streams of some namespaces. It writes nothing to the cluster. */
+/**
+ * Copies all ledgers of a cluster, and the streams of all its namespaces. It writes nothing to the cluster.
+ * @throws BackupFault not-whole, and as `writeBackup`.
+ */
 export function* backUpCluster(
   cluster: BackupCluster,
   scope: BackupScope,
@@ -33,7 +45,8 @@ export function* backUpCluster(
   const startedAtMs = Math.floor(clock.wall() / millisecond);
   yield* refuseUnfinishedRestore(port, root);
   const instanceId = yield* withRetries(port, () => readInstanceId(port, root));
-  return yield* writeBackup<ClusterItem>(directory, { cluster: instanceId, startedAtMs }, (writer) =>
+  const request = { cluster: instanceId, startedAtMs, retention: scope.retention };
+  return yield* writeBackup<ClusterItem>(directory, request, (writer) =>
     new ClusterBackup(cluster, scope, writer).run(),
   );
 }
@@ -52,6 +65,7 @@ class ClusterBackup {
   private readonly streamPaths = new Set<string>();
   /** By ledger id: the stream of each segment that the previous backup has, and this one has not met yet. */
   private readonly unlisted = new Map<bigint, string>();
+  private namespaces: readonly NamespaceRecord[] = [];
   private streams = 0;
   private entries = 0;
 
@@ -66,10 +80,8 @@ class ClusterBackup {
   *run(): Task<LedgerContents> {
     const { store } = this.cluster.context;
     const { port, root } = store;
-    const { namespaces } = this.scope;
-    if (this.writer.previous !== undefined)
-      yield* this.writer.previous.forEachItem(withoutWaiting((item) => this.remember(item)));
-    // Ledgers are listed before streams, so that the stream of each is known.
+    const { excluded = [], allowIncomplete } = this.scope;
+    // Ledgers are listed before namespaces and streams, so that the stream of each is known.
     const ids: bigint[] = [];
     const acceptedRestores = yield* store.readCurrent(() => new RestoreRecords(port, root).acceptedTokens());
     yield* this.refuseToLoseData(acceptedRestores);
@@ -78,6 +90,10 @@ class ClusterBackup {
         for (const id of batch) ids.push(id);
       }),
     );
+    const namespaces = yield* this.chooseNamespaces();
+    this.namespaces = namespaces;
+    if (this.writer.previous !== undefined)
+      yield* this.writer.previous.forEachItem(withoutWaiting((item) => this.remember(item)));
     yield* this.ledgers.resume(ids);
     for (const { path } of namespaces) {
       const streams = new StreamStore(this.cluster.streamMetadata, path);
@@ -87,6 +103,12 @@ class ClusterBackup {
     }
     yield* forEachInPool(ids, itemsInFlightMax, (id) => this.addOtherLedger(id));
     yield* this.acls.addRoot(root);
+    const incomplete = this.acls.summary.acls?.incomplete;
+    if (incomplete && !allowIncomplete)
+      throw new BackupFault(
+        "not-whole",
+        `the ACLs of some znodes (${incomplete}) can be read only in part, or not at all. Back up with a --login that may change them, or specify --allow-incomplete`,
+      );
     const idCounter = yield* withRetries(port, () => currentIdCounter(port, root));
     const idChanges = yield* withRetries(port, () => idCounterChanges(port, root, idCounter));
     const { streams, copiedIds, entries } = this;
@@ -94,6 +116,7 @@ class ClusterBackup {
       kind: "ledgers",
       root,
       namespaces,
+      excluded,
       ...this.acls.summary,
       idCounter,
       idChanges,
@@ -104,9 +127,27 @@ class ClusterBackup {
     };
   }
 
+  /** @throws BackupFault wrong-backup if a namespace that the user named for the previous backup has vanished. */
+  private *chooseNamespaces(): Task<readonly NamespaceRecord[]> {
+    const { namespaces: named, excluded = [], isOnCluster } = this.scope;
+    const { directory, previous } = this.writer;
+    const found = yield* findNamespaces(this.cluster.streamMetadata, () => directory.progress("copied", 0));
+    const others = found
+      .filter(({ path, binding }) => isOnCluster(binding) && !named.some((one) => one.path === path))
+      .map((one) => ({ ...one, isDiscovered: true }));
+    const all = [...named, ...others].filter(({ path }) => !excluded.includes(path));
+    const before = previous?.manifest.contents;
+    for (const { path, createdAtMs, isDiscovered } of before?.kind === "ledgers" ? before.namespaces : []) {
+      const isKept = all.some((one) => one.path === path && one.createdAtMs === createdAtMs);
+      if (!isKept && !isDiscovered && !excluded.includes(path))
+        throw refusal(`the streams of ${path}, which was not found, or was created again`);
+    }
+    return all;
+  }
+
   private remember(item: ClusterItem): void {
     if (item.type === "ledger") return this.ledgers.remember(item);
-    if (item.type !== "stream") return;
+    if (item.type !== "stream" || !this.namespaces.some(({ path }) => path === item.namespace)) return;
     for (const { ledgerId, truncation } of item.segments.map(decodeSegment))
       if (truncation !== "truncated") this.unlisted.set(ledgerId, item.name);
   }
@@ -116,11 +157,6 @@ class ClusterBackup {
     const { port, root } = this.cluster.context.store;
     const before = this.writer.previous?.manifest.contents;
     if (before?.kind !== "ledgers") return;
-    for (const { path, createdAtMs } of before.namespaces)
-      if (!this.scope.namespaces.some((one) => one.path === path && one.createdAtMs === createdAtMs))
-        throw refusal(
-          `the streams of ${path}, which is not among the given namespaces, or was created again`,
-        );
     const idChanges = yield* withRetries(port, () => idCounterChanges(port, root, before.idCounter));
     // Accepting a restore advances the counter.
     if (
@@ -155,8 +191,13 @@ class ClusterBackup {
       if (stream === undefined) return true;
       // The other ledgers of a copied stream are truncated or unused.
       if (this.streamPaths.has(stream)) return false;
-      this.scope.onForeignLedger(stream);
-      return true;
+      const known = [...this.namespaces.map(({ path }) => path), ...(this.scope.excluded ?? [])];
+      // The stream has been deleted, or is excluded.
+      if (known.some((path) => stream.startsWith(`${path}/`))) return true;
+      throw new BackupFault(
+        "not-whole",
+        `ledger ${id} belongs to stream ${JSON.stringify(stream.slice(0, stream.lastIndexOf("/")))}, whose namespace is on other metadata servers, cannot be read, or was deleted. Back up with a --login that may read it, or specify --exclude-namespace with its path`,
+      );
     });
     if (copied !== undefined) yield* this.addLedger(copied);
   }

@@ -11,6 +11,9 @@ export type BackupFaultCode =
   /** The source cannot prove that it has every acknowledged entry. */
   | "not-current"
   | "not-a-member"
+  /** The backup lacks entries, ACLs or streams that the user has not agreed to omit. */
+  | "not-whole"
+  | "no-such-generation"
   /** Another backup has taken over the directory. */
   | "lock-lost";
 

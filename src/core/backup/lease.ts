@@ -45,29 +45,32 @@ const isClaim = (name: string): boolean => claimOf(name) === name;
  */
 export class BackupLease {
   private readonly ports: LeasePorts;
-  /** Random, and never used by another process. */
-  readonly token: string;
   private readonly claim: string;
   private readonly heartbeat: PeriodicTask;
   private beats = 0;
   private staged = 0;
+  private draws = 0;
   private beatEnded: (() => void) | undefined;
 
   constructor(ports: LeasePorts, role: "writer" | "reader") {
-    const { random, clock } = ports;
-    const word = (n: number): string =>
-      random
-        .draw(`backup-lease.${n}`, clock.monotonic() >>> 0)
-        .toString(16)
-        .padStart(8, "0");
     this.ports = ports;
-    this.token = word(0) + word(1);
-    this.claim = `.lock-${role}-${ports.hasLocalLock ? "local" : "shared"}-${this.token}`;
+    this.claim = `.lock-${role}-${ports.hasLocalLock ? "local" : "shared"}-${this.newToken()}`;
     this.heartbeat = new PeriodicTask(ports, {
       name: "backup-lease",
       round: () => this.beat(),
       next: () => ports.timeout / heartbeatsPerTimeout,
     });
+  }
+
+  /** Random, and never used again by any process. */
+  newToken(): string {
+    const { random, clock } = this.ports;
+    const word = (): string =>
+      random
+        .draw(`backup-lease.${this.draws++}`, clock.monotonic() >>> 0)
+        .toString(16)
+        .padStart(8, "0");
+    return word() + word();
   }
 
   /** Waits for the claims of dead processes to expire. @throws DiskFault locked if a live process has one. */

@@ -32,15 +32,21 @@ export interface LogContents {
   readonly freshness?: Freshness;
 }
 
+export interface NamespaceRecord {
+  readonly path: string;
+  readonly createdAtMs: number;
+  readonly binding: Binding;
+  /** The backup found it on the metadata servers. The user did not name it. */
+  readonly isDiscovered?: boolean;
+}
+
 export interface LedgerContents {
   readonly kind: "ledgers";
   /** The root znode of the ledgers. */
   readonly root: string;
-  readonly namespaces: readonly {
-    readonly path: string;
-    readonly createdAtMs: number;
-    readonly binding: Binding;
-  }[];
+  readonly namespaces: readonly NamespaceRecord[];
+  /** The paths of the namespaces that the user excluded. */
+  readonly excluded?: readonly string[];
   /** Whether an ACL restricted access to any znode below the root or a namespace. */
   readonly isProtected: boolean;
   /** The SASL users to whom all those ACLs gave every permission. */
@@ -62,8 +68,8 @@ export interface LedgerContents {
   readonly entries: number;
 }
 
-/** Describes a complete backup. It is written last. */
-export interface Manifest {
+/** Describes a complete backup. Generations share the files that they have in common. */
+export interface Generation {
   /** The id of the Raft group or the bookie cluster. */
   readonly cluster: string;
   /** Counts the backups to this directory. */
@@ -77,10 +83,26 @@ export interface Manifest {
   readonly copiedBytes: number;
 }
 
+/** A generation is deleted only if neither rule keeps it. A missing one has its default. */
+export interface Retention {
+  /** Keep this many generations; at least 1. */
+  readonly countMin?: number;
+  /** Keep every generation that is not proven to be this old. */
+  readonly ageMsMin?: number;
+}
+
+/** The newest generation, and the list of the others. It is written last, so one rename adds and expires generations. */
+export interface Manifest extends Generation {
+  /** Oldest first. Undefined if a version that kept only one generation wrote the manifest. */
+  readonly earlier?: readonly Generation[];
+  /** What the user has set. It applies to later backups too, so that a manual one does not shorten it. */
+  readonly retention?: Retention;
+}
+
 /** It covers the values, so a tool may change the line endings. */
 const checksumOf = (fields: object): number => crc32(utf8(JSON.stringify(fields)));
 
-export function freshnessOf({ contents, startedAtMs }: Manifest): Freshness {
+export function freshnessOf({ contents, startedAtMs }: Generation): Freshness {
   // Ledgers are read from a quorum of the metadata servers and of the bookies.
   if (contents.kind === "ledgers") return { asOfMs: startedAtMs };
   return contents.freshness ?? { doubt: `version 0.4 did not check whether ${contents.node} was current` };

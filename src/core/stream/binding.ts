@@ -107,11 +107,14 @@ function* nearestBinding(metadata: Metadata, namespace: string): Task<Bound | un
  * @param servers the connection string at which the binding was read.
  */
 export function ledgerServers({ bkZkServers, dlZkServersForWriter }: Binding, servers: string): string {
-  const ofLedgers = endpoints(bkZkServers);
-  const isShared = [dlZkServersForWriter, servers]
-    .flatMap(endpoints)
-    .some((endpoint) => ofLedgers.includes(endpoint));
+  const isShared = [dlZkServersForWriter, servers].some((other) => isSameEnsemble(bkZkServers, other));
   return isShared ? servers : bkZkServers;
+}
+
+/** Whether two connection strings have a server in common. */
+export function isSameEnsemble(one: string, other: string): boolean {
+  const known = endpoints(one);
+  return endpoints(other).some((endpoint) => known.includes(endpoint));
 }
 
 /** Each server of a connection string, with its port and the chroot. */

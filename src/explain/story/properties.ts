@@ -521,6 +521,11 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "One writer commits each generation of a backup, and only one that stalls loses its lock.",
   },
+  "backup-keeps-generations": {
+    subject: "service",
+    sentence:
+      "A backup keeps the generations that its retention requires, even if a clock is wrong, and expires the rest.",
+  },
   "backup-keeps-its-progress": {
     subject: "service",
     sentence: "A backup does not copy again what the failed attempt before it has copied.",

@@ -4,7 +4,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { Metadata, Znode } from "../../core/io/metadata.ts";
 import { retried, withRetries } from "../../core/io/metadata-retries.ts";
-import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
+import { type Binding, findBinding, isSameEnsemble, ledgerServers } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { promisedTask } from "../base/promised.ts";
 import { LedgerTools } from "../ledger/ledger-tools.ts";
@@ -13,14 +13,13 @@ import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts
 import { StreamCluster } from "../stream/stream-cluster.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
 
-export interface ClusterSource {
+export interface ClusterSource extends Pick<BackupScope, "excluded" | "allowIncomplete" | "retention"> {
   /** URIs. Without any, `metadata` and `root` name the cluster. */
   readonly namespaces: readonly string[];
   readonly metadata: string;
   readonly root: string;
   readonly zkTimeoutMs: number;
   readonly timeoutMs: number;
-  readonly onForeignLedger: BackupScope["onForeignLedger"];
 }
 
 /** Connects to a bookie cluster, and backs it up. */
@@ -29,7 +28,7 @@ export async function backUpLedgers(
   to: string,
   progress: BackupProgress,
 ): Promise<Manifest> {
-  const { namespaces: uris, zkTimeoutMs, timeoutMs, onForeignLedger } = source;
+  const { namespaces: uris, zkTimeoutMs, timeoutMs, excluded, allowIncomplete, retention } = source;
   const copy = async (
     { context, turns }: Pick<LedgerTools, "context" | "turns">,
     ledgerMetadata: ZookeeperMetadata,
@@ -39,7 +38,12 @@ export async function backUpLedgers(
     const namespaces = await readBindings(streamMetadata, uris);
     const aclStores = { ledgers: ledgerMetadata, streams: streamMetadata };
     const cluster = { context, streamMetadata, aclStores, timeout: timeoutMs * millisecond };
-    const scope = { namespaces, onForeignLedger };
+    const servers = uris[0] === undefined ? source.metadata : parseNamespaceUri(uris[0]).servers;
+    const ofLedgers = namespaces[0] === undefined ? servers : ledgerServers(namespaces[0].binding, servers);
+    const isOnCluster = (binding: Binding): boolean =>
+      binding.bkLedgersPath === context.store.root &&
+      isSameEnsemble(ledgerServers(binding, servers), ofLedgers);
+    const scope = { namespaces, isOnCluster, excluded, allowIncomplete, retention };
     return await withBackupDirectory(
       to,
       progress,

@@ -2,11 +2,11 @@ import { type BackupReader, isIntact, totalBytes } from "../../core/backup/backu
 import { type BackupWriter, writeBackup } from "../../core/backup/backup-writer.ts";
 import { BackupFault, corruptBackup } from "../../core/backup/fault.ts";
 import { fileBytesTarget } from "../../core/backup/kept-files.ts";
-import { freshnessOf, type LogContents, type Manifest } from "../../core/backup/manifest.ts";
+import { freshnessOf, type LogContents, type Manifest, type Retention } from "../../core/backup/manifest.ts";
 import type { BackupFile } from "../../core/backup/record-file.ts";
 import { type Entry, endOf, type LogEnd, recordParts } from "../../core/base/entry.ts";
 import { type Task, withoutWaiting } from "../../core/base/task.ts";
-import type { IndexSpan } from "../../core/storage/entry-range.ts";
+import { describeEntries, type IndexSpan } from "../../core/storage/entry-range.ts";
 import { continues } from "../../core/storage/scanner.ts";
 import type { StateHeader } from "../../core/storage/state-file.ts";
 import { promisedTask } from "../base/promised.ts";
@@ -27,6 +27,9 @@ export interface LogBackupOptions extends SourcePolicy {
   readonly commitLog?: string | undefined;
   /** How long a running node may take to prove that it is current. */
   readonly timeoutMs?: number;
+  /** Accept a backup that starts after entries that no member has. */
+  readonly allowIncomplete?: boolean | undefined;
+  readonly retention?: Retention | undefined;
 }
 
 /** The entries after `start`, up to `end`. */
@@ -74,11 +77,11 @@ export async function backUpLog(
       const doubt = await judgeSource(log, base, answer, options);
       const lost = await refuseIncomplete(log, base);
       const imported = await findImportedFiles(log.location, options.commitLog);
-      const source = { cluster: log.identity.cluster, startedAtMs };
+      const source = { cluster: log.identity.cluster, startedAtMs, retention: options.retention };
       return await withBackupDirectory(to, progress, (directory) =>
         promisedTask(
           writeBackup<LogItem>(directory, source, function* (writer) {
-            const contents = yield* copy(log, { base, imported, lost }, writer);
+            const contents = yield* copy(log, { base, imported, lost }, writer, options);
             // The log has every committed entry of the previous backup, so the date of that one still holds.
             const earlier = writer.previous && freshnessOf(writer.previous.manifest).asOfMs;
             return { ...contents, freshness: { asOfMs: doubt === undefined ? startedAtMs : earlier, doubt } };
@@ -100,6 +103,7 @@ function* copy(
   log: ReadableLog,
   { base, imported, lost }: LogParts,
   writer: BackupWriter<LogItem>,
+  { allowIncomplete }: LogBackupOptions,
 ): Task<LogContents> {
   const {
     identity,
@@ -115,6 +119,12 @@ function* copy(
     before && lost && before.start.index < lost.last && before.end.index >= lost.first ? before : undefined;
   if (onlyCopy !== undefined) entries.unshift(...filesBefore(log, entries[0], onlyCopy));
   const { start } = onlyCopy ?? log.recovered;
+  const lacks = lost !== undefined && lost.first <= start.index && { first: lost.first, last: start.index };
+  if (lacks && !allowIncomplete)
+    throw new BackupFault(
+      "not-whole",
+      `the backup would lack ${describeEntries([lacks])}, because no member has some or all of them. Keep any earlier backup, and specify --allow-incomplete until the log is trimmed past them`,
+    );
   yield* writer.kept.discard(({ file }) => isLogFile(file) && !entries.includes(file));
   for (let copied = entries.at(-1)?.end ?? start; copied.index < end.index;) {
     const file = yield* copyFile(log, copied, writer);
@@ -134,9 +144,7 @@ function* copy(
   for (const source of imported) files.push(yield* copyImportedFile(source, earlier, writer));
   yield* writer.add({ identity, location: { name, below }, start, end, snapshot, files });
   const { group, node } = identity;
-  const lacks = lost !== undefined &&
-    lost.first <= start.index && { lacks: { first: lost.first, last: start.index } };
-  return { kind: "log", group, node, first: start.index + 1, last: end.index, ...lacks };
+  return { kind: "log", group, node, first: start.index + 1, last: end.index, ...(lacks && { lacks }) };
 }
 
 /** The files of the previous backup with entries that the group has lost since. They must lead to the node's log. */

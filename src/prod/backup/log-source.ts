@@ -7,9 +7,9 @@ import { recoverableLogOf } from "../copy/new-group.ts";
 import { type ReadableLog, readEntries } from "../copy/open-to-read.ts";
 
 export interface SourcePolicy {
-  /** Refuse a node that cannot prove that it is current. */
-  readonly requireCurrent?: boolean | undefined;
-  /** Accept a node that is not a member of its group. */
+  /** Accept a node that cannot prove that it is current. */
+  readonly allowStale?: boolean | undefined;
+  /** Accept a node that is not a member of its group, and therefore cannot be current. */
   readonly allowRemoved?: boolean | undefined;
 }
 
@@ -34,7 +34,7 @@ export async function judgeSource(
   log: ReadableLog,
   base: BaseSnapshot | undefined,
   answer: SourceProof | undefined,
-  { requireCurrent, allowRemoved }: SourcePolicy,
+  { allowStale, allowRemoved }: SourcePolicy,
 ): Promise<string | undefined> {
   const { node, group } = log.identity;
   if (answer?.kind === "current" && answer.index <= log.recovered.end.index) return undefined;
@@ -47,8 +47,8 @@ export async function judgeSource(
     : `${node} could not prove that it is current: ${said?.why ?? silence}`;
   if (isRemoved && !allowRemoved)
     throw new BackupFault("not-a-member", `${doubt}. Back up a member, or specify --allow-removed`);
-  if (requireCurrent)
-    throw new BackupFault("not-current", `${doubt}. Back up another node, or omit --require-current`);
+  if (!allowStale && !isRemoved)
+    throw new BackupFault("not-current", `${doubt}. Back up another node, or specify --allow-stale`);
   return doubt;
 }
 

@@ -11,10 +11,13 @@ import { MetadataFault } from "#core/io/metadata";
 import { pause } from "#core/io/pause";
 import { LedgerFault } from "#core/ledger/fault";
 import { RestoreRecords } from "#core/ledger/metadata/restore";
+import { createNamespace } from "#core/stream/binding";
 import { firstDlsn } from "#core/stream/dlsn";
 import { StreamReader } from "#core/stream/stream-reader";
 import { deleteStream, removeSegment } from "#core/stream/stream-removal";
+import { StreamStore } from "#core/stream/stream-store";
 import { StreamWriter } from "#core/stream/stream-writer";
+import { binding } from "#sim/models/system/backup/backup-operator";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { StreamRig, smallSegments } from "../stream/stream-rig.ts";
 
@@ -33,7 +36,6 @@ class BackedUp {
     path: "backup",
     progress: () => undefined,
   };
-  readonly foreign = new Set<string>();
   readonly writer: StreamWriter;
 
   constructor() {
@@ -47,8 +49,12 @@ class BackedUp {
     );
   }
 
-  backUp(namespaces = [{ path: "/ns" }]) {
-    const scope = { namespaces, onForeignLedger: (stream) => this.foreign.add(stream) };
+  backUp(namespaces = [{ path: "/ns" }], options = {}) {
+    const scope = {
+      namespaces,
+      isOnCluster: ({ bkLedgersPath }) => bkLedgersPath === "/ledgers",
+      ...options,
+    };
     const { directory, ports } = this;
     const lock = {
       ...directory,
@@ -64,9 +70,22 @@ class BackedUp {
     );
   }
 
-  restore() {
-    const backup = this.rig.run(BackupReader.open(this.directory));
-    this.rig.run(deleteStream(this.ports, "s"));
+  open() {
+    return this.rig.run(BackupReader.open(this.directory));
+  }
+
+  files(): string[] {
+    return this.rig.ask((done) => this.directory.disk.list("backup/files", done));
+  }
+
+  bind(path: string, bkLedgersPath = "/ledgers") {
+    this.rig.run(createNamespace(this.ports.metadata, path, { ...binding, bkLedgersPath }));
+    this.rig.run(new StreamStore(this.ports.metadata, path).create("orders"));
+  }
+
+  restore(backup = this.open()) {
+    const { store } = this.ports;
+    if (!this.rig.run(store.isAbsent(store.pathOf("s")))) this.rig.run(deleteStream(this.ports, "s"));
     this.rig.pass(20 * second);
     this.rig.run(restoreCluster(this.cluster, backup, backup.manifest.contents));
   }
@@ -126,13 +145,84 @@ describe("the backup of streams", () => {
     }
   });
 
-  it("reports the streams that it omits, and never drops a namespace", () => {
+  it("fails if it cannot find the namespace of a ledger, unless that is excluded", () => {
     const one = new BackedUp();
     one.write(1);
-    one.backUp([]);
-    expect([...one.foreign]).to.deep.equal(["/ns/s/<default>"]);
+    expect(() => one.backUp([])).to.throw(/stream "\/ns\/s".*--exclude-namespace/);
+    expect(() => one.backUp([], { excluded: ["/n"] })).to.throw("--exclude-namespace");
+    expect(one.backUp([], { excluded: ["/ns"] }).contents).to.deep.include({ streams: 0, excluded: ["/ns"] });
     expect(one.backUp().copiedBytes).to.equal(0);
     expect(() => one.backUp([])).to.throw("would lose the streams of /ns");
+    expect(one.backUp([], { excluded: ["/ns"] }).contents).to.include({ streams: 0, ledgers: 1 });
+  });
+
+  it("includes every namespace of the cluster, also nested ones and those without ledgers", () => {
+    const one = new BackedUp();
+    const pathsOf = ({ contents }) => contents.namespaces.map(({ path }) => path);
+    for (const path of ["/apps/billing", "/apps/billing/eu"]) one.bind(path);
+    one.bind("/elsewhere", "/other-ledgers");
+    const all = one.backUp();
+    expect(pathsOf(all)).to.deep.equal(["/ns", "/apps/billing", "/apps/billing/eu"]);
+    expect(all.contents.streams).to.equal(3);
+    const some = one.backUp(undefined, { excluded: ["/apps/billing"] });
+    expect(pathsOf(some)).to.deep.equal(["/ns", "/apps/billing/eu"]);
+  });
+
+  it("fails if it cannot read an ACL, unless that is allowed", () => {
+    const one = new BackedUp();
+    const { metadata, clock } = one.ports;
+    one.cluster.aclStores = { ledgers: metadata, streams: metadata };
+    const getAcl = metadata.getAcl.bind(metadata);
+    metadata.getAcl = (path, done) =>
+      path === "/ledgers/LAYOUT"
+        ? clock.soon(() => done(new MetadataFault("not-authorised", path)))
+        : getAcl(path, done);
+    expect(() => one.backUp()).to.throw("--allow-incomplete");
+    expect(one.backUp(undefined, { allowIncomplete: true }).contents.acls.incomplete).to.equal(1);
+  });
+
+  it("restores a deleted stream from an earlier generation, and frees its files once that expires", () => {
+    const one = new BackedUp();
+    const positions = one.write(8);
+    one.backUp();
+    one.rig.run(deleteStream(one.ports, "s"));
+    for (let n = 0; n < 5; n++) expect(one.backUp().contents.streams).to.equal(0);
+    one.restore(one.open().select(1));
+    expect(one.positions()).to.deep.equal(positions);
+    one.rig.run(deleteStream(one.ports, "s"));
+    one.backUp(undefined, { retention: { ageMsMin: 0 } });
+    expect(() => one.open().select(1)).to.throw("generations 5 to 7, not 1");
+    expect(one.files().filter((name) => name.includes("ledger"))).to.deep.equal([]);
+  });
+
+  it("applies a shorter retention although the backup then fails", () => {
+    const one = new BackedUp();
+    one.write(1);
+    for (let n = 0; n < 3; n++) one.backUp();
+    const { disk } = one.directory;
+    const open = disk.open.bind(disk);
+    disk.open = (path, mode, done) =>
+      /4-\d+\.catalog/.test(path)
+        ? one.ports.clock.soon(() => done(new DiskFault("full", "no space")))
+        : open(path, mode, done);
+    expect(() => one.backUp(undefined, { retention: { countMin: 1, ageMsMin: 0 } })).to.throw("no space");
+    expect(one.files().filter((name) => /^[12]-\d+\.catalog/.test(name))).to.deep.equal([]);
+    expect(one.open().generations).to.have.length(1);
+    one.rig.run(one.open().verifyAll());
+  });
+
+  it("continues beside a generation whose catalog is corrupt, and names the intact ones", () => {
+    const one = new BackedUp();
+    one.write(1);
+    const { catalog } = one.backUp();
+    one.rig.run(deleteStream(one.ports, "s"));
+    one.backUp();
+    one.rig.ask((done) => one.directory.disk.remove(`backup/files/${catalog.name}`, done));
+    one.backUp();
+    expect(one.files().filter((name) => name.includes("ledger"))).to.have.length(1);
+    expect(() => one.rig.run(one.open().verifyAll())).to.throw(
+      "Corrupt generations: 1. Intact generations: 2, 3",
+    );
   });
 
   it("is not replaced after the metadata has lost a namespace or its newest ledgers", () => {

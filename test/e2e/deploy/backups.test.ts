@@ -9,13 +9,16 @@ function optionsOf(args: readonly string[]) {
   return program.opts();
 }
 
+const exceptions = ["allowStale", "allowIncomplete", "allowRemoved", "excludeNamespace", "keep", "keepFor"];
+
 describe("e2e: the scheduled backups in deploy", () => {
   it("has a systemd unit that requires a current source, and records the date", () => {
     const [, command] = /^ExecStart=.* quorumlog backup (.*)$/m.exec(
       textOf("systemd/quorumlog-backup@.service"),
     );
     const options = optionsOf(command.replace("$BACKUP_SOURCE", "--data here").split(" "));
-    expect(options).to.include({ requireCurrent: true }).and.have.property("metricsFile");
+    expect(options).to.have.property("metricsFile");
+    expect(options).not.to.have.any.keys(exceptions);
   });
 
   it("has CronJobs that mount the directory of a server of the other manifests", () => {
@@ -26,8 +29,9 @@ describe("e2e: the scheduled backups in deploy", () => {
     expect(jobs).to.have.length(4);
     for (const { spec } of jobs) {
       const { containers, volumes } = spec.jobTemplate.spec.template.spec;
-      const { data, namespace, requireCurrent } = optionsOf(containers[0].args);
-      expect(requireCurrent).to.equal(true);
+      const options = optionsOf(containers[0].args);
+      const { data, namespace } = options;
+      expect(options).not.to.have.any.keys(exceptions);
       const claim = volumes.find(({ name }) => name === "data")?.persistentVolumeClaim.claimName;
       const owner = manifests.find(
         ({ kind, metadata }) => kind === "StatefulSet" && `data-${metadata.name}-0` === claim,

@@ -311,5 +311,16 @@ function testRelease(release: string, part: "directories" | "backups"): void {
       const streams = await backUp(servers, "streams");
       expect(streams).to.include({ generation: 3 });
       expect(streams.copiedBytes).to.be.below(streams.bytes);
+      // The release's backup remains as a generation.
+      for (const name of [...groupsOf(release), "streams"]) {
+        const verified = await servers.processes.run(
+          "quorumlog",
+          "backup",
+          "--verify",
+          servers.processes.path("backups", name),
+          "--json",
+        );
+        expect(JSON.parse(verified).generations, name).to.deep.equal(name === "streams" ? [2, 3] : [1, 2]);
+      }
     });
 }

@@ -27,7 +27,7 @@ describe("the backup and restore of a bookie cluster @slow", function () {
     backUpLedgers(
       {
         namespaces: [`distributedlog://${from.plain}/streams`],
-        ...{ metadata: from.plain, root: "/ledgers", onForeignLedger: proceed, ...timeouts },
+        ...{ metadata: from.plain, root: "/ledgers", ...timeouts },
       },
       path.join(from.root, "backup"),
       proceed,

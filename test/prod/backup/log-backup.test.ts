@@ -33,7 +33,8 @@ describe("the backup of a log @slow", function () {
   let node: OneNode;
   let client: LogClient;
   const at = (name: string) => path.join(root, name);
-  const verify = (name: string) => withBackup(at(name), proceed, (backup) => promisedTask(backup.verify()));
+  const verify = (name: string) =>
+    withBackup(at(name), proceed, (backup) => promisedTask(backup.verifyAll()));
   const start = async (name: string) => {
     node = await OneNode.start({
       storePathRootDir: at(name),
@@ -95,7 +96,9 @@ describe("the backup of a log @slow", function () {
   });
 
   it("is not replaced by an older log, and not written among other files", async () => {
-    expect(await failureOf(backUpLog(at("stale"), at("backup"), proceed))).to.equal("wrong-backup");
+    expect(await failureOf(backUpLog(at("stale"), at("backup"), proceed, { allowStale: true }))).to.equal(
+      "wrong-backup",
+    );
     expect(await failureOf(backUpLog(at("data"), root, proceed))).to.equal("wrong-backup");
   });
 
@@ -107,9 +110,9 @@ describe("the backup of a log @slow", function () {
   it("is refused if any file is changed, truncated or missing", async () => {
     const names = fs
       .readdirSync(at("backup/files"))
-      .filter((name) => !name.endsWith(".progress"))
+      .filter((name) => !name.endsWith(".progress") && fs.statSync(at(`backup/files/${name}`)).size > 0)
       .map((name) => `files/${name}`);
-    expect(names).to.have.length(3);
+    expect(names).to.have.length(4);
     for (const name of [...names, "backup.json"]) {
       const file = at(`backup/${name}`);
       const bytes = fs.readFileSync(file);
@@ -149,7 +152,10 @@ describe("the backup of a log @slow", function () {
     const name = fs.readdirSync(at("backup/files")).find((one) => one.endsWith(".log"));
     fs.truncateSync(at(`backup/files/${name}`), 100);
     await backUpLog(at("data"), at("backup"), proceed);
-    await verify("backup");
+    await withBackup(at("backup"), proceed, (newest) => promisedTask(newest.verify()));
+    expect(await verify("backup").catch(String)).to.contain(
+      "Corrupt generations: 1, 2. Intact generations: 3",
+    );
   });
 
   it("includes the files that a broker has imported, and is not ignored by another kind of server", async () => {

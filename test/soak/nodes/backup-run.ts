@@ -63,7 +63,7 @@ export async function measureBackup(
   for (const { data } of processes.servers) fs.rmSync(data, { recursive: true, force: true });
   const target = await startCluster(processes);
   const restoreAll = ["restore", "--from", directory, "--metadata", target.cluster.zkServers];
-  const victim = path.join(files, fs.readdirSync(files)[0] ?? "");
+  const victim = path.join(files, fs.readdirSync(files).find((name) => name.includes(".ledger-")) ?? "");
   flipBit(victim);
   await expectRefusal("corrupt-backup", ...restoreAll);
   flipBit(victim);

@@ -48,7 +48,7 @@ export const binding: Binding = {
 const transientCodes =
   /unavailable$|^(not-enough-bookies|connection-lost|session-expired|bad-version|cancelled|io|full)$/;
 
-/** A machine that takes backups to one directory, and restores the last. It is often interrupted. */
+/** A machine that takes backups to one directory, and restores one of its generations. It is often interrupted. */
 export class BackupOperator {
   readonly role: Role;
   /** The first id that the restored cluster issues. */
@@ -62,6 +62,8 @@ export class BackupOperator {
   /** By the time at which the backup started. */
   private readonly expected = new Map<number, ExpectedBackup>();
   private acknowledgedGeneration = 0;
+  /** The generation that is being restored. */
+  private chosen: number | undefined;
   private lastFault = "none";
 
   constructor(
@@ -120,9 +122,10 @@ export class BackupOperator {
       try {
         const backup = yield* this.checkDirectory(directory);
         if (this.powerLosses.strikes()) world.at(world.now() + dice.below(600 * millisecond), cutPower);
-        if (backup?.manifest.generation === this.acknowledgedGeneration && world.now() > backupsUntil)
-          yield* this.restore(ports, target, backup);
-        else yield* this.backUp(source, directory, lease);
+        if (backup?.manifest.generation === this.acknowledgedGeneration && world.now() > backupsUntil) {
+          this.chosen ??= dice.pick(backup.generations).manifest.generation;
+          yield* this.restore(ports, target, backup.select(this.chosen));
+        } else yield* this.backUp(source, directory, lease);
       } catch (error) {
         const { code, message } = asFault(error);
         this.lastFault = message;
@@ -143,7 +146,9 @@ export class BackupOperator {
     this.expected.set(Math.floor(context.clock.wall() / millisecond), expected);
     const scope = {
       namespaces: [{ path: namespace, createdAtMs: 0, binding }],
-      onForeignLedger: () => undefined,
+      isOnCluster: () => true,
+      // No generation of so short a run would expire by its age.
+      retention: { ageMsMin: 0 },
     };
     const { metadata } = source;
     const aclStores = metadata instanceof SimMetadata ? { ledgers: metadata, streams: metadata } : undefined;
@@ -163,11 +168,15 @@ export class BackupOperator {
     if ((backup?.manifest.generation ?? 0) < this.acknowledgedGeneration)
       failBackup(this.run, "backup-is-complete", `backup ${this.acknowledgedGeneration} is lost`);
     if (backup === undefined) return undefined;
-    const expected = this.expectedOf(backup);
-    const items: ClusterItem[] = [];
-    yield* backup.verify();
-    yield* backup.forEachItem(withoutWaiting((item) => items.push(item)));
-    expected.checkCatalog(items);
+    const { generations, manifest } = backup;
+    if (generations.length < Math.min(3, manifest.generation))
+      failBackup(this.run, "backup-keeps-generations", `only ${generations.length} generations are kept`);
+    yield* backup.verifyAll();
+    for (const generation of generations) {
+      const items: ClusterItem[] = [];
+      yield* generation.forEachItem(withoutWaiting((item) => items.push(item)));
+      this.expectedOf(generation).checkCatalog(items);
+    }
     return backup;
   }
 

@@ -69,7 +69,7 @@ export class ExpectedBackup {
     failBackup(this.run, "backup-is-complete", `${about}: ${what}`, about);
   }
 
-  /** A run restores only its last backup, but checks the catalog of each. */
+  /** A run restores only one generation, but checks the catalog of each. */
   checkCatalog(items: readonly ClusterItem[]): void {
     const ends = new Map<bigint, number>();
     for (const item of items)

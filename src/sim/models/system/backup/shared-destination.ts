@@ -5,6 +5,7 @@ import {
   isIntact,
 } from "../../../../core/backup/backup-reader.ts";
 import { type BackupWriter, writeBackup } from "../../../../core/backup/backup-writer.ts";
+import { generationsOf } from "../../../../core/backup/generations.ts";
 import { BackupLease, type LeasePorts, withLease } from "../../../../core/backup/lease.ts";
 import type { Manifest } from "../../../../core/backup/manifest.ts";
 import type { BackupFile } from "../../../../core/backup/record-file.ts";
@@ -18,6 +19,7 @@ import { type Dice, processDice, worldDice } from "../../../engine/dice.ts";
 import type { MachinePorts } from "../../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../../engine/service.ts";
 import { ServiceFault } from "../../../engine/service-fault.ts";
+import { type Attempt, KeptGenerations } from "./kept-generations.ts";
 import { type FileServer, Mount, type RenameOver } from "./mount.ts";
 
 const path = "backup";
@@ -42,6 +44,7 @@ class SharedDestination implements SimService {
   private readonly cancellations: ServiceFault;
   private readonly renameOver: RenameOver;
   private readonly generations = new Set<number>();
+  private readonly kept: KeptGenerations;
   private newestPart = partsRetained;
   private attempts = 0;
   /** What the latest attempt had copied when it was cancelled. */
@@ -55,6 +58,7 @@ class SharedDestination implements SimService {
     this.stalls = new ServiceFault(world, "stalledBackup", () => this.isFinished);
     this.cancellations = new ServiceFault(world, "cancelledBackup", () => this.isFinished);
     this.renameOver = worldDice(world, "mount").pick(["atomic", "refused", "removes-first"]);
+    this.kept = new KeptGenerations(worldDice(world, "calendar"));
     this.roles = {
       share: {
         createNode: (_, ports) => ({
@@ -116,13 +120,18 @@ class SharedDestination implements SimService {
       const copied: string[] = [];
       let attempt = 0;
       try {
-        const source = { cluster: "source", startedAtMs: 0 };
-        const { generation } = yield* withLease(this.leasePorts(ports, name, mount), (lease) => {
+        let dated: Attempt | undefined;
+        const manifest = yield* withLease(this.leasePorts(ports, name, mount), (lease) => {
           attempt = ++this.attempts;
-          return writeBackup<PartItem>({ ...directory, lease }, source, (writer) =>
+          dated = this.kept.begin(name === "writer0");
+          return writeBackup<PartItem>({ ...directory, lease }, { cluster: "source", ...dated }, (writer) =>
             this.copy(writer, attempt, copied, { ports, dice }),
           );
         });
+        const { generation } = manifest;
+        if (dated !== undefined) this.kept.succeed(generation, dated);
+        if (this.kept.isOverdue(generationsOf(manifest).map(({ startedAtMs }) => startedAtMs)))
+          this.fail("backup-keeps-generations", `backup ${generation} keeps a generation that has expired`);
         if (this.generations.has(generation))
           this.fail("backup-has-one-writer", `two writers commit generation ${generation}`);
         this.generations.add(generation);
@@ -172,7 +181,10 @@ class SharedDestination implements SimService {
     return { kind: "log", group: "g", node: "n", first: last - partsRetained + 1, last };
   }
 
-  /** The directory holds the last backup that succeeded, or a later one, for as long as it is being read. */
+  /**
+   * The directory holds the last backup that succeeded, or a later one, and the generations that the retention
+   * requires. All stay whole for as long as they are being read.
+   */
   private *read(ports: MachinePorts): Task<void> {
     const { newest, isBackedUp } = this;
     const directory: BackupDirectory = { disk: ports.disk, path, progress: () => undefined };
@@ -182,8 +194,13 @@ class SharedDestination implements SimService {
       const backup = yield* BackupReader.find<PartItem>(directory);
       if ((backup?.manifest.generation ?? 0) < newest)
         this.fail("backup-is-complete", `backup ${newest} is lost`);
+      const missing = this.kept.missingFrom(
+        backup?.generations.map(({ manifest }) => manifest.generation) ?? [],
+      );
+      if (missing !== undefined)
+        this.fail("backup-keeps-generations", `generation ${missing} is deleted too early`);
       yield* pause(ports.clock, timeout / 10);
-      if (backup !== undefined) yield* backup.verify();
+      if (backup !== undefined) yield* backup.verifyAll();
       this.isVerified = isBackedUp;
     } catch (error) {
       this.fail("backup-is-complete", `the backup cannot be read: ${asFault(error).message}`);
