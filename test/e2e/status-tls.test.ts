@@ -164,6 +164,25 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
     }
   });
 
+  it("lends the console's credentials only to those who have the URL that it prints", async () => {
+    const args = [...seeds, ...tlsOf("client-reader"), "--port", "0", "--timeout", "30s", "--json"];
+    const server = processes.background(["quorumlog", "console", ...args]);
+    try {
+      const { url } = await server.nextJson<{ url: string }>();
+      const status = async (base: string, route: string): Promise<number> => {
+        const response = await fetch(base + route);
+        await response.body?.cancel();
+        return response.status;
+      };
+      for (const route of ["", "main.js", "api/live", "api/page/log?show=entries", "api/tail/log"]) {
+        expect(await status(new URL("/", url).href, route), route).to.equal(403);
+        expect(await status(url, route), route).to.equal(200);
+      }
+    } finally {
+      expect(await server.stop("SIGINT")).to.equal(0);
+    }
+  });
+
   it("says what the credentials hide", async () => {
     const [anonymous, plain] = await Promise.all([
       quorumlog(["status", seeds[1], ...tlsOf("client-reader"), "--json"]),

@@ -29,6 +29,7 @@ const closeMsMax = 500;
 
 const closing = `
 The console finds the cluster as "quorumlog status" does. Every visitor sees what the console's credentials may read.
+If it has credentials and no --users, only the URL that it prints opens it.
 
 Exit codes: 0 stopped by Ctrl-C or SIGTERM, 64 usage, 69 the port is in use, 78 bad configuration.`;
 

@@ -58,7 +58,9 @@ export class ConsoleServer {
         : createHttpsServer(https, { ...limits, handshakeTimeout: 10_000 }, serve);
     this.server.maxConnections = connectionsMax;
     this.scheme = https === undefined ? "http" : "https";
-    this.gate = new Gate({ https, users });
+    const { access, keys } = sources.credentials;
+    const holdsCredentials = (access.tls?.key ?? access.login ?? keys) !== undefined;
+    this.gate = new Gate({ https, users, holdsCredentials });
     this.clients = new BrowserClients(sources.credentials);
     this.watcher = new ClusterWatcher(sources, reportBug);
   }
@@ -74,16 +76,17 @@ export class ConsoleServer {
     }
     // Running out of descriptors fails one connection, not the console.
     this.server.on("error", () => undefined);
-    return `${originOf(this.scheme, host, (this.server.address() as AddressInfo).port)}/`;
+    return `${originOf(this.scheme, host, (this.server.address() as AddressInfo).port)}${this.gate.root}`;
   }
 
   private async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume();
-    const [, path = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(request.url ?? "") ?? [];
+    const [, target = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(request.url ?? "") ?? [];
     const { method = "", headers, socket } = request;
-    const refusal = this.gate.refusal(method, headers, path === "/", socket.remoteAddress ?? "");
+    const refusal = this.gate.refusal(method, headers, target, socket.remoteAddress ?? "");
     if (refusal?.retrySeconds !== undefined) response.setHeader("retry-after", refusal.retrySeconds);
     if (refusal !== undefined) return send(response, refusal.status, "text/plain", refusal.text);
+    const path = target.slice(this.gate.root.length - 1);
     const asset = this.assets.get(path);
     if (asset !== undefined) return send(response, 200, asset.type, asset.body);
     const left = new AbortController();

@@ -1,4 +1,4 @@
-import { createHash, timingSafeEqual, X509Certificate } from "node:crypto";
+import { createHash, randomBytes, timingSafeEqual, X509Certificate } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import { isLoopback } from "../../prod/base/address.ts";
@@ -16,17 +16,27 @@ export interface GateOptions {
   readonly https: { readonly cert: string } | undefined;
   /** Passwords by user, if the console requires a login. */
   readonly users: ReadonlyMap<string, string> | undefined;
+  /** Whether the console may read what another user of its machine may not. */
+  readonly holdsCredentials: boolean;
 }
 
+const tokenBytes = 24;
 const digestOf = (bytes: string | Buffer): Buffer => createHash("sha256").update(bytes).digest();
 
 /** Decides which requests the console answers. It holds the cluster's credentials, so other web pages must not use it. */
 export class Gate {
+  /**
+   * The path under which all routes lie. It is a random token if the console has credentials but no users. Unlike a
+   * cookie, a path is not sent to the other ports of this machine.
+   */
+  readonly root: string;
   private readonly limit = new LoginLimit();
   private readonly https: GateOptions["https"];
   private readonly users: GateOptions["users"];
 
-  constructor({ https, users }: GateOptions) {
+  constructor({ https, users, holdsCredentials }: GateOptions) {
+    const needsToken = holdsCredentials && users === undefined;
+    this.root = needsToken ? `/${randomBytes(tokenBytes).toString("hex")}/` : "/";
     this.https = https;
     this.users = users;
   }
@@ -39,13 +49,8 @@ export class Gate {
     );
   }
 
-  /** @param isPage whether it asks for the start page, to which other sites may link. @param address the client's. */
-  refusal(
-    method: string,
-    headers: IncomingHttpHeaders,
-    isPage: boolean,
-    address: string,
-  ): Refusal | undefined {
+  /** @param address the client's. */
+  refusal(method: string, headers: IncomingHttpHeaders, path: string, address: string): Refusal | undefined {
     const { host = "", origin, authorization = "", "sec-fetch-site": site = "none" } = headers;
     // A foreign name that resolves to this address would make the attacker's page same-origin (DNS rebinding).
     if (!this.isOwnHost(host)) {
@@ -53,10 +58,17 @@ export class Gate {
       return { status: 403, text: `The console does not answer to this host name. Use ${names}.` };
     }
     const own = `${this.https === undefined ? "http" : "https"}://${host}`.toLowerCase();
+    // Other sites may link to the start page.
+    const isPage = path.length === this.root.length;
     const isForeign =
       (origin !== undefined && origin !== own) || (!isPage && site !== "same-origin" && site !== "none");
     if (isForeign) return { status: 403, text: "The console does not answer requests from other sites." };
     if (method !== "GET") return { status: 405, text: "The console is read-only." };
+    if (!timingSafeEqual(digestOf(path.slice(0, this.root.length)), digestOf(this.root)))
+      return {
+        status: 403,
+        text: "Open the whole URL that the console printed. Its token changes at each start.",
+      };
     // The right password is refused too, or the response would still confirm a guess.
     const retrySeconds = this.limit.waitSeconds(address, performance.now());
     if (retrySeconds > 0)

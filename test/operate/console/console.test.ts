@@ -12,8 +12,10 @@ describe("the console's gate", () => {
   const open = new Gate({ https: undefined, users: undefined });
   const status = (
     headers: object,
-    { gate = open, method = "GET", isPage = false, address = "10.0.0.1" } = {},
-  ): number => gate.refusal(method, { host: "127.0.0.1:8090", ...headers }, isPage, address)?.status ?? 200;
+    { gate = open, method = "GET", isPage = false, address = "10.0.0.1", root = gate.root } = {},
+  ): number =>
+    gate.refusal(method, { host: "127.0.0.1:8090", ...headers }, isPage ? root : `${root}api/live`, address)
+      ?.status ?? 200;
 
   it("answers only to loopback names", () => {
     for (const host of ["localhost", "LOCALHOST:9", "127.0.0.1:8090", "[::1]:8090"])
@@ -36,6 +38,17 @@ describe("the console's gate", () => {
     for (const site of ["cross-site", "same-site"]) expect(status({ "sec-fetch-site": site })).to.equal(403);
     expect(status({ "sec-fetch-site": "cross-site" }, { isPage: true })).to.equal(200);
     expect(status({}, { method: "POST" })).to.equal(405);
+  });
+
+  it("requires a random token in every path if it holds credentials and has no users", () => {
+    const [gate, other] = [1, 2].map(() => new Gate({ holdsCredentials: true }));
+    expect(gate.root).to.match(/^\/[\da-f]{48}\/$/);
+    for (const isPage of [true, false]) {
+      for (const root of ["/", "", other.root, gate.root.slice(0, -2), `/${gate.root}`])
+        expect(status({}, { gate, isPage, root }), root).to.equal(403);
+      expect(status({}, { gate, isPage })).to.equal(200);
+    }
+    expect(new Gate({ holdsCredentials: true, users: new Map() }).root).to.equal("/");
   });
 
   it("requires the password of a user, if there are users", () => {
