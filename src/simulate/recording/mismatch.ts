@@ -64,9 +64,12 @@ function leadsToLogin({ status, headers }: Reply): boolean {
 function reasonOf({ text = "" }: Reply, sent: Request): string {
   let reason =
     /"(?:message|error|detail)" *: *"([^"\\]+)"/.exec(text)?.[1] ?? (/^[^<{[\n]+$/.test(text) ? text : "");
+  const values: string[] = [];
   mapValues(sent, (value, { name, isInPath }) => {
-    if (value.length >= 3 && name !== "" && isInPath !== true) reason = reason.replaceAll(value, "***");
+    if (value.length >= 3 && name !== "" && isInPath !== true) values.push(value);
     return value;
   });
+  // The longest first, because a password may contain the user's name.
+  for (const value of values.sort((a, b) => b.length - a.length)) reason = reason.replaceAll(value, "***");
   return reason === "" ? "" : ` (${withoutTokens(reason).slice(0, reasonCharsMax)})`;
 }

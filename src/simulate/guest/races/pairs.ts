@@ -2,7 +2,7 @@
 import type { Headers } from "./http-message.ts";
 import type { Recorded } from "./recorder.ts";
 import { renewedTables } from "./renewals.ts";
-import { credentialHeader } from "./secrets.ts";
+import { credentialHeader } from "./secret-fields.ts";
 import { isSuccess } from "./service.ts";
 import { touched } from "./steps.ts";
 

@@ -117,9 +117,9 @@ export class Recorder {
     const [method = "", path = ""] = sent.startLine.split(" ");
     const target = { host: end.peer, port: end.dialledPort ?? 0, isTls: this.secure.has(end) };
     const request = { ...target, method, path, headers: sent.headers, body: sent.body };
-    secrets.learn(request.headers, `${path} ${request.body.toString()}`);
+    if (!sent.isComplete) secrets.learn(request);
     yield* log.settle(recordingQuiet);
-    secrets.learn(response.headers, response.body.toString());
+    secrets.learn(response);
     const route = routeOf(request, this.generatedIds);
     this.generatedIds.learn(`${path} ${request.body.toString()}`, response.body.toString());
     const newTables = yield* this.watchNewTables(route, earlier);
@@ -164,6 +164,14 @@ export class Recorder {
     if (exchange?.request.isComplete === false) {
       exchange.response ??= new MessageReader(method ?? "");
       exchange.request.push(bytes);
+      // The request may end the run, whose report then shows it.
+      const { isComplete, startLine, headers } = exchange.request as MessageReader;
+      if (isComplete)
+        this.context.secrets.learn({
+          path: startLine.split(" ")[1] ?? "",
+          headers,
+          body: exchange.request.body,
+        });
       return false;
     }
     return method !== undefined && this.waiting.push({ end, release }) > 0;

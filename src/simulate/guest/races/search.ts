@@ -11,7 +11,7 @@ import { type Recorded, Recorder, type ScriptFailure } from "./recorder.ts";
 import { renewedTables } from "./renewals.ts";
 import type { RaceResult } from "./results.ts";
 import { type Pair, Runner } from "./runner.ts";
-import { credentialHeader } from "./secrets.ts";
+import { credentialHeader } from "./secret-fields.ts";
 import { isSuccess } from "./service.ts";
 import { quietMin } from "./steps.ts";
 import type { Task } from "./task.ts";

@@ -1,81 +1,155 @@
 /** Keeps credentials out of reports. A script may have been recorded with a real account. */
+import { inspect } from "node:util";
+import { decoded } from "../../recording/exchange.ts";
 import type { Headers } from "./http-message.ts";
+import {
+  credentialHeader,
+  isSecretName,
+  replaceFields,
+  secretsInBody,
+  secretsInUrl,
+} from "./secret-fields.ts";
 
-const secretWord =
-  "(?:passw|passphrase|pwd|secret|token|api[-_]?key|authorization|cookie|session|credential|[cx]srf|jwt)";
-export const credentialHeader: RegExp = new RegExp(`${secretWord}|^x-auth`, "i");
-const name = `[\\w.\\[\\]-]{0,40}?${secretWord}[\\w\\[\\]-]{0,40}`;
-/** A field of JSON, a form or a query, a column of a row, or a part of a multipart body. The value may be cut off. */
-const secretField = new RegExp(
-  `(${name}\\\\?"\\s*:\\s*\\\\?"|name="${name}"\\s+|${name}(?:=|: )['"]|${name}=(?!['"<]|null\\b))([^"'&\\\\\\s]+)`,
-  "gi",
-);
 const mask = "***";
-/** A shorter value is masked only where it stands alone in quotes, and a longer one even if it is truncated. */
-const prefixChars = 12;
-const secretsMax = 2_000;
+/** A shorter value is masked only in its field. */
+const keyChars = 3;
+/** A text that begins like a credential for this long is one too, such as the token of another trial. */
+const distinctChars = 12;
 /** Such as the value of `Access-Control-Allow-Credentials`. Masking it would hide the values of other columns. */
 const keyword = /^(true|false|null|undefined)$/;
+/** These hold our own terms and the names of hosts, which a password may equal. */
+const structuralKeys: readonly string[] = ["kind", "side", "stream", "host", "to"];
+/** What follows a value that a report has truncated. A cut may split a character. */
+const truncation = /^(?:[\ud800-\udbff\ufffd]?…|['"`]\.\.\. \d)/;
+
+/** How a service or a report may rewrite a value. */
+const encodings: readonly ((text: string) => string)[] = [
+  (text) => JSON.stringify(text).slice(1, -1),
+  // `util.inspect` escapes an apostrophe only if the text has all three kinds of quote.
+  (text) => inspected(text),
+  (text) => inspected(text).replaceAll("'", "\\'"),
+  (text) => text.replaceAll("'", "''"),
+  (text) => text.replaceAll('"', '""'),
+  (text) => encodeURIComponent(text.toWellFormed()),
+  (text) => new URLSearchParams({ "": text }).toString().slice(1),
+  (text) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;"),
+];
 
 export class Secrets {
   private readonly values = new Set<string>();
-  private pattern: RegExp | undefined;
+  /** Every spelling of every value, by its first `keyChars` characters. */
+  private readonly spellings = new Map<string, Set<string>>();
 
-  learn(headers: Headers, text: string): void {
-    for (const [headerName, value] of headers) {
-      if (!credentialHeader.test(headerName)) continue;
-      if (!/cookie/i.test(headerName)) this.add(value.replace(/^\w+ /, ""));
-      else
-        for (const cookie of value.split(";", /^set/i.test(headerName) ? 1 : undefined))
-          for (const part of partsOf(cookie.replace(/[^=]*=/, ""))) this.add(part, 8);
-    }
-    for (const [, , value = ""] of text.slice(0, 100_000).matchAll(secretField)) this.add(value);
+  /** Remembers the credentials of an HTTP message, so that they are also masked where no name marks them. */
+  learn({
+    path = "",
+    headers = [],
+    body,
+  }: {
+    path?: string;
+    headers?: Headers;
+    body: Buffer | string;
+  }): void {
+    const values = [
+      ...headers.flatMap(([name, value]) => secretsInHeader(name, value)),
+      ...secretsInUrl(path),
+      ...secretsInBody(body.toString()),
+    ];
+    for (const value of values) this.add(value);
   }
 
   /** A copy of plain data in which every text is masked. */
   masked<Value>(value: Value): Value {
-    if (typeof value === "string") return this.maskedText(value) as Value;
+    if (typeof value === "string") return replaceFields(this.withoutValues(value), () => mask) as Value;
     if (Array.isArray(value)) return value.map((item) => this.masked(item)) as Value;
     if (typeof value !== "object" || value === null) return value;
-    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, this.masked(item)])) as Value;
+    return Object.fromEntries(
+      Object.entries(value).map(([key, item]) => [
+        key,
+        structuralKeys.includes(key) ? item : this.masked(item),
+      ]),
+    ) as Value;
   }
 
-  private maskedText(text: string): string {
-    this.pattern ??= new RegExp([...this.values].map(patternOf).join("|") || "(?!)", "g");
-    return text
-      .replace(this.pattern, mask)
-      .replace(secretField, (field, start, value) =>
-        /^[$?:@]\w*\W*$|^\d{1,6}\W*$/.test(value) && !/['"]$/.test(start)
-          ? field
-          : start + mask + (/['"]$/.test(start) ? "" : (/[,;)]+$/.exec(value)?.[0] ?? "")),
-      );
+  private withoutValues(text: string): string {
+    let result = "";
+    // Values may overlap, so the search continues inside a match.
+    let maskedUntil = 0;
+    for (let at = 0; at < text.length; at++) {
+      let end = at;
+      for (const spelling of this.spellings.get(text.slice(at, at + keyChars)) ?? [])
+        end = Math.max(end, endOfMatch(text, at, spelling));
+      if (at >= maskedUntil) result += end > at ? mask : text[at];
+      maskedUntil = Math.max(maskedUntil, end);
+    }
+    return result;
   }
 
-  private add(value: string, charsMin = 3): void {
-    if (keyword.test(value)) return;
-    for (const spelling of [value, decoded(value)])
-      if (spelling.length >= charsMin && this.values.size < secretsMax) this.values.add(spelling);
-    this.pattern = undefined;
+  private add(value: string): void {
+    if (keyword.test(value) || this.values.has(value)) return;
+    this.values.add(value);
+    // Twice, as for JSON in a parameter of a statement.
+    const spellings = [...encoded(encoded(new Set([value])))];
+    // A report may join the lines of a value, or show them apart.
+    const lines = value.split("\n").filter((line) => line.length >= distinctChars);
+    for (const spelling of [
+      ...spellings,
+      ...spellings.map((text) => text.replace(/\s+/g, " ").trim()),
+      ...lines,
+    ]) {
+      if (spelling.length < keyChars) continue;
+      const key = spelling.slice(0, keyChars);
+      this.spellings.set(key, (this.spellings.get(key) ?? new Set<string>()).add(spelling));
+    }
   }
+}
+
+function inspected(text: string): string {
+  return text.replace(/[\p{Cc}\\]/gu, (char) => inspect(char).slice(1, -1));
+}
+
+function encoded(texts: ReadonlySet<string>): Set<string> {
+  return new Set([...texts].flatMap((text) => [text, ...encodings.map((encode) => encode(text))]));
+}
+
+function secretsInHeader(name: string, value: string): string[] {
+  if (/^(location|referer)$/i.test(name)) return secretsInUrl(value);
+  if (!credentialHeader.test(name)) return [];
+  if (/cookie/i.test(name))
+    return value
+      .split(";", /^set/i.test(name) ? 1 : undefined)
+      .flatMap((cookie) => partsOf(cookie.replace(/[^=]*=/, "")))
+      .filter((part) => part.length >= 8);
+  if (!/authorization/i.test(name)) return [value];
+  const token = value.replace(/^\w+ /, "");
+  if (!/^basic /i.test(value)) return [token];
+  return [
+    token,
+    Buffer.from(token, "base64")
+      .toString()
+      .replace(/[^:]*:/, ""),
+  ];
 }
 
 /** The database holds the id of a signed cookie, such as `s:ID.SIGNATURE`, without the rest. */
 function partsOf(cookie: string): string[] {
-  return [cookie, ...(decoded(cookie).match(/[\w-]{16,}/g) ?? [])];
+  return [cookie, decoded(cookie), ...(decoded(cookie).match(/[\w-]{16,}/g) ?? [])];
 }
 
-function patternOf(secret: string): string {
-  const escaped = secret
-    .slice(0, prefixChars)
-    .replace(/[^\w]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, "0")}`);
-  return secret.length < prefixChars ? `(?<=['"=/])${escaped}(?![\\w@.-])` : `${escaped}[^\\s"'&,;)]*`;
-}
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text.replaceAll("+", " "));
-  } catch {
-    // It was not encoded.
-    return text;
-  }
+/** @returns `start` if the secret, or a truncated copy of it, does not begin there. */
+function endOfMatch(text: string, start: number, secret: string): number {
+  let end = start;
+  while (end - start < secret.length && text[end] === secret[end - start]) end++;
+  const [before, after] = [text.slice(Math.max(0, start - 3), start), text.slice(end)];
+  const isWhole = end - start === secret.length;
+  if (end - start >= distinctChars) return isWhole ? end : end + after.search(/[\s"'&,;)…]|$/);
+  // A short value may be part of an unrelated word, but may follow an escape.
+  if (/[a-z\d]$/i.test(before) && !/(%..|\\.)$/.test(before)) return start;
+  if (!isWhole) return truncation.test(after) ? end : start;
+  // A number or a word such as `password` also occurs in statements and results.
+  const isCommon = /^\d{1,5}$/.test(secret) || (/^[a-z]+$/.test(secret) && isSecretName(secret));
+  const standsAlone = isCommon
+    ? /['"=/]$/.test(before) && !/^(\w|\\?":)/.test(after)
+    : !/^[a-z\d@]/i.test(after);
+  return standsAlone ? end : start;
 }

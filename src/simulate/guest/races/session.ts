@@ -55,8 +55,16 @@ export class RaceSession {
   /** The timeline of a search that has completed is of no use. */
   withoutCredentials(outcome: RunOutcome): RunOutcome {
     const { secrets } = this;
-    const timeline = outcome.failure === undefined ? [] : secrets.masked(outcome.timeline);
-    return { ...outcome, timeline, failure: secrets.masked(outcome.failure), decisions: [] };
+    const timeline = outcome.failure === undefined ? [] : outcome.timeline;
+    // The requests of the setup were not recorded.
+    for (const event of timeline)
+      if (event.kind === "http") for (const part of [event, event.response ?? event]) secrets.learn(part);
+    return {
+      ...outcome,
+      timeline: secrets.masked(timeline),
+      failure: secrets.masked(outcome.failure),
+      decisions: [],
+    };
   }
 
   private *search(machine: ClientMachine, supervisors: ReadonlyMap<string, Supervisor>): Task {
