@@ -8,7 +8,7 @@ export function always(condition: unknown, name: string, details?: unknown): voi
   simulator?.always(condition, name, details);
 }
 
-/** Marks a situation that a simulation should reach. It warns if the condition holds in no seed. */
+/** Marks a situation that a simulation should reach. The simulation fails if the condition holds in no seed. */
 export function sometimes(condition: unknown, name: string): void {
   simulator?.sometimes(condition, name);
 }

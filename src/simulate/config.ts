@@ -38,6 +38,10 @@ export interface Config extends Launch {
   readonly shrinkRuns: number;
   /** Whether runs that have tested next to nothing fail. */
   readonly isStrict: boolean;
+  /** The names of the gaps that do not fail the simulation. */
+  readonly accept: readonly string[];
+  /** Whether the user has picked one of the test's seeds, which need not reach every `sometimes`. */
+  readonly isExcerpt?: boolean;
   readonly keepsRegressions: boolean;
   readonly checkDeterminism: boolean;
   /** 0 disables the watchdog. */
@@ -48,7 +52,7 @@ export interface Config extends Launch {
 const keys: readonly (keyof SimulateOptions)[] = [
   ...(["hosts", "setup", "client", "data", "check", "env", "faults", "seed", "seeds", "seconds"] as const),
   ...(["timeoutSeconds", "watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "jobs"] as const),
-  ...(["alias", "strict", "shrink", "regressions", "checkDeterminism", "signal", "name"] as const),
+  ...(["alias", "strict", "accept", "shrink", "regressions", "checkDeterminism", "signal", "name"] as const),
 ];
 const daySeconds = 86_400;
 const shrinkRunsDefault = 30;
@@ -70,7 +74,8 @@ export async function parseOptions(value: unknown, file: string): Promise<Config
     jobs: integerOf("jobs", options["jobs"] ?? 1, 1, 256),
     shrinkRuns:
       shrink === true ? shrinkRunsDefault : integerOf("shrink", shrink === false ? 0 : shrink, 0, 999_999),
-    isStrict: flagOf("strict", options["strict"] ?? false),
+    isStrict: flagOf("strict", options["strict"] ?? true),
+    accept: listOf("accept", options["accept"] ?? [], checkedString),
     keepsRegressions: flagOf("regressions", options["regressions"] ?? true),
     checkDeterminism: flagOf("checkDeterminism", options["checkDeterminism"] ?? false),
     turnMsMax: Math.floor(secondsOf("watchdogSeconds", options["watchdogSeconds"] ?? 10, daySeconds) / 1_000),

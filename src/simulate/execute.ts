@@ -1,15 +1,17 @@
 import { count } from "../explain/story/lines.ts";
 import type { Config } from "./config.ts";
 import { withDebugger } from "./debugging.ts";
+import { gapFailure } from "./gaps.ts";
+import type { Summary } from "./options.ts";
 import { closeChildren } from "./pool.ts";
 import { type Origin, type Report, report } from "./report.ts";
 import { outdatedNote, type Replay, replayParameters, replaySaved } from "./saved-failures.ts";
 import { type Shrunk, shrinkTrial } from "./shrinking.ts";
-import { type Sweep, sweep } from "./sweep.ts";
+import { coverageText, type Sweep, sweep } from "./sweep.ts";
+import { printable } from "./text.ts";
 import { type FailedTrial, withTimeline } from "./trial.ts";
 
-export interface Result extends Omit<Sweep, "failed"> {
-  readonly replayed: readonly string[];
+export interface Result extends Summary, Pick<Sweep, "first"> {
   readonly failure: (Report & { readonly failed: FailedTrial; readonly shrunk: Shrunk }) | undefined;
 }
 
@@ -35,9 +37,11 @@ export async function execute(
   const config = mayDebug ? withDebugger(selected) : selected;
   try {
     const skipsSaved = file !== undefined || config.isPinned || !config.keepsRegressions;
-    const { replayed, warnings, recurred } = skipsSaved
-      ? { replayed: [], warnings: [] }
-      : await replaySaved(config, origin);
+    const {
+      replayed,
+      gaps: unreplayed,
+      recurred,
+    } = skipsSaved ? { replayed: [], gaps: [] } : await replaySaved(config, origin);
     if (recurred !== undefined) {
       const trial = await withTimeline(config, recurred.trial);
       const failed = { ...trial, parameters: { seed: recurred.foundBy } };
@@ -47,13 +51,37 @@ export async function execute(
         shrunk,
         ...report(config, origin, { failed, shrunk, replayed: recurred.path, isSaved: true }),
       };
-      return { runs: [], sometimes: {}, first: undefined, replayed, warnings, failure };
+      const warnings = unreplayed.map(({ text }) => text);
+      return {
+        runs: [],
+        sometimes: {},
+        report: "",
+        accepted: [],
+        first: undefined,
+        replayed,
+        warnings,
+        failure,
+      };
     }
     const total = count(config.lastSeed - config.firstSeed + 1, "seed");
-    const { failed: lowest, ...swept } = await sweep(config, parameters, (seeds) =>
+    const {
+      failed: lowest,
+      gaps: untested,
+      ...swept
+    } = await sweep(config, parameters, (seeds) =>
       progress?.(`${config.budgetMs === undefined ? `${seeds} of ${total}` : count(seeds, "seed")} passed`),
     );
-    const rest = { ...swept, replayed, warnings: [...warnings, ...swept.warnings] };
+    const gaps = [...unreplayed, ...untested];
+    const open = gaps.filter(({ name }) => !config.accept.includes(name));
+    const accepted = gaps.map(({ name }) => name).filter((name) => config.accept.includes(name));
+    const note = accepted.length === 0 ? "" : `; accepted as untested: ${accepted.join(", ")}`;
+    const rest = { ...swept, replayed, accepted, report: coverageText(swept.runs) + note };
+    if (lowest === undefined && open.length > 0 && swept.first !== undefined) {
+      const failed = gapFailure(swept.first, open);
+      const shrunk = { trial: failed, runs: 0, minimal: false };
+      const text = printable(`${failed.problem.message}\n${failed.problem.detail}`);
+      return { ...rest, failure: { failed, shrunk, text, page: undefined, replay: undefined } };
+    }
     if (lowest === undefined) {
       const outdated = file && outdatedNote(file);
       const differs = file?.traceHash !== undefined && file.traceHash !== rest.first?.outcome?.traceHash;

@@ -76,8 +76,10 @@ export interface SimulateOptions<Value = unknown, Data = undefined, Prepared = u
   readonly alias?: Readonly<Record<string, string | URL>>;
   /** The faults to inject at random. Start with `"mixed"`. Default: none. */
   readonly faults?: Faults | FaultPreset;
-  /** Fails instead of warning if few operations succeeded, few faults met the workload, or a fault had no effect. */
+  /** Fails if few operations succeeded, few faults met the workload, or a fault had no effect. False only warns. Default: true. */
   readonly strict?: boolean;
+  /** What may stay untested, by the name that its failure prints: a routine such as `"transfer()"`, a `sometimes`, or a saved failure. */
+  readonly accept?: readonly string[];
   /** Runs only this seed. */
   readonly seed?: number;
   /** Runs the seeds from 1 to this. Default: 20. */
@@ -123,6 +125,8 @@ export interface Run<Value = unknown> {
   readonly operations: number;
   /** The faults that fell after the first of those operations, while the client kept sending. */
   readonly faultsUnderLoad: number;
+  /** All faults, including those that the client injected itself. */
+  readonly faultsInjected: number;
   /** HTTP/1 requests that received a response. */
   readonly requests: number;
   /** Starts of hosts, including the first. */
@@ -143,6 +147,10 @@ export interface Summary<Value = unknown> {
   readonly sometimes: Readonly<Record<string, number>>;
   /** The files of earlier failures that were replayed before the seeds, and passed. */
   readonly replayed: readonly string[];
+  /** What the runs have tested, as it is printed: `412 operations succeeded, and no fault was injected`. */
+  readonly report: string;
+  /** What stayed untested, and is named by the option `accept`. */
+  readonly accepted: readonly string[];
   /** Reasons why passing may prove little. Each is also emitted as a process warning. */
   readonly warnings: readonly string[];
 }

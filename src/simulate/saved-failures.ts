@@ -5,6 +5,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { type DecisionFile, failuresDirectory, parseDecisionFile } from "../explain/decision-file.ts";
 import type { Config } from "./config.ts";
+import type { Gap } from "./gaps.ts";
 import type { Plan, RunOutcome } from "./guest/protocol.ts";
 import { isDirectory } from "./mounts.ts";
 import type { Origin } from "./report.ts";
@@ -21,7 +22,8 @@ export interface Replay {
 export interface Regressions {
   /** The paths of the files whose runs now pass. */
   readonly replayed: string[];
-  readonly warnings: string[];
+  /** The files that could not be replayed as they were saved. */
+  readonly gaps: Gap[];
   readonly recurred?: { readonly path: string; readonly trial: FailedTrial; readonly foundBy: number };
 }
 
@@ -56,7 +58,7 @@ export async function replaySaved(
   config: Config,
   { stem, call }: Pick<Origin, "stem" | "call">,
 ): Promise<Regressions> {
-  const result: Regressions = { replayed: [], warnings: [] };
+  const result: Regressions = { replayed: [], gaps: [] };
   const pattern = new RegExp(`^${`${stem}-`.replace(/\W+/g, "-")}\\d+(-[\\da-f]+)?\\.json$`);
   const names = isDirectory(failuresDirectory) ? fs.readdirSync(failuresDirectory) : [];
   for (const name of names.filter((name) => pattern.test(name)).sort()) {
@@ -71,7 +73,7 @@ export async function replaySaved(
         typeof file === "string"
           ? file
           : "the hosts or the faults have changed, or a setup was added or removed";
-      result.warnings.push(`${saved} was not replayed: ${why}. Delete it if it is obsolete.`);
+      result.gaps.push({ name, text: `${saved} was not replayed: ${why}. Delete it if it is obsolete.` });
       continue;
     }
     const parameters = replayParameters(file);
@@ -86,9 +88,10 @@ export async function replaySaved(
     result.replayed.push(saved);
     const outdated = trial.outcome?.traceHash === file.traceHash ? undefined : outdatedNote(file);
     if (outdated !== undefined)
-      result.warnings.push(
-        `${saved} passes, but ${outdated}. Delete it, and rely on the seeds, or save it again with the fix reverted.`,
-      );
+      result.gaps.push({
+        name,
+        text: `${saved} passes, but ${outdated}. Delete it, and rely on the seeds, or save it again with the fix reverted.`,
+      });
   }
   return result;
 }

@@ -9,7 +9,6 @@ import { execute } from "./execute.ts";
 import { inTestContext } from "./jest.ts";
 import type { SimulateOptions, Summary } from "./options.ts";
 import { SimulationError } from "./simulation-error.ts";
-import { coverageText } from "./sweep.ts";
 import { currentTest, joinTestRunner } from "./test-runner.ts";
 
 export type { DatabaseHost } from "./databases/hosts.ts";
@@ -52,7 +51,7 @@ export async function simulate<Value = unknown, Data = undefined, Prepared = unk
   let config =
     seed === undefined
       ? withEnvironment(given)
-      : { ...given, firstSeed: seed, lastSeed: seed, isPinned: true, isStrict: false };
+      : { ...given, firstSeed: seed, lastSeed: seed, isPinned: true, isStrict: false, isExcerpt: true };
   const isWidened = seed === undefined && config !== given;
   if (test.signal !== undefined)
     config = { ...config, signal: AbortSignal.any([config.signal, test.signal]) };
@@ -67,7 +66,7 @@ export async function simulate<Value = unknown, Data = undefined, Prepared = unk
   }
   const line = new ProgressLine();
   const mayDebug = requested === replay;
-  const { failure, runs, warnings, sometimes, replayed } = await execute(
+  const { failure, runs, warnings, sometimes, replayed, report, accepted } = await execute(
     config,
     originOf(test, call, config),
     {
@@ -80,8 +79,6 @@ export async function simulate<Value = unknown, Data = undefined, Prepared = unk
   for (const warning of warnings) process.emitWarning(warning, "SimulationWarning");
   // Seeds from the environment differ between builds, so the line must identify its test.
   const name = isWidened ? call : config.plan.name;
-  process.stderr.write(
-    `${name}: seeds ${runs[0]?.seed}..${runs.at(-1)?.seed} passed; ${coverageText(runs)}\n`,
-  );
-  return inTestContext({ runs, warnings, sometimes, replayed }) as Summary<Value>;
+  process.stderr.write(`${name}: seeds ${runs[0]?.seed}..${runs.at(-1)?.seed} passed; ${report}\n`);
+  return inTestContext({ runs, warnings, sometimes, replayed, report, accepted }) as Summary<Value>;
 }

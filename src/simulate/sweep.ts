@@ -2,6 +2,7 @@ import { performance } from "node:perf_hooks";
 import { count } from "../explain/story/lines.ts";
 import { inParallel } from "../prod/base/worker-pool.ts";
 import type { Config } from "./config.ts";
+import type { Gap } from "./gaps.ts";
 import type { Plan } from "./guest/protocol.ts";
 import type { Run, Summary } from "./options.ts";
 import { unknownNamesHint } from "./stand-in-hints.ts";
@@ -11,7 +12,8 @@ import { slowStartHint, Untested } from "./untested.ts";
 /** Later runs lose their timelines, which bounds memory. */
 const timelinesKept = 20;
 
-export interface Sweep extends Omit<Summary, "replayed"> {
+export interface Sweep extends Pick<Summary, "runs" | "sometimes" | "warnings"> {
+  readonly gaps: readonly Gap[];
   /** The lowest seed that failed. `runs` then holds the seeds before it. */
   readonly failed: FailedTrial | undefined;
   readonly first: Trial | undefined;
@@ -30,8 +32,8 @@ export async function sweep(
   const reached = new Map<string, number>();
   const deadline = performance.now() + (config.budgetMs ?? Number.POSITIVE_INFINITY);
   const unknownNames = new Set<string>();
-  /** By subject, from the lowest seed. */
-  const warned = new Map<string, { readonly seed: number; readonly text: string }>();
+  /** By name, from the lowest seed. */
+  const gaps = new Map<string, { readonly seed: number; readonly text: string }>();
   const active = new Map<number, AbortController>();
   let failed: FailedTrial | undefined;
   let first: Trial | undefined;
@@ -69,8 +71,8 @@ export async function sweep(
         for (const [name, isReached] of sometimes)
           reached.set(name, (reached.get(name) ?? 0) + Number(isReached));
         for (const name of trial.outcome.unknownNames) unknownNames.add(name);
-        for (const [subject, text] of trial.outcome.warnings)
-          if (seed <= (warned.get(subject)?.seed ?? seed)) warned.set(subject, { seed, text });
+        for (const [name, text] of trial.outcome.gaps)
+          if (seed <= (gaps.get(name)?.seed ?? seed)) gaps.set(name, { seed, text });
         untested.add(trial.outcome);
         onPassed?.(runs.length);
       }
@@ -95,31 +97,40 @@ export async function sweep(
     failed =
       first && strictFailure(first, [...(isMostlyIdle ? [idleWarning(idle, runs.length)] : []), ...findings]);
   const sometimes = [...reached].sort(([a], [b]) => (a < b ? -1 : 1));
-  const unreached = sometimes.filter(([, seeds]) => seeds === 0 && replay === undefined);
+  const unreached = sometimes
+    .filter(([, seeds]) => seeds === 0 && replay === undefined)
+    .map(([name]) => ({
+      name,
+      text: `sometimes "${name}" was never true in ${count(runs.length, "seed")}, so that situation is untested. Run more seeds, or change the client or the faults so that it occurs.`,
+    }));
   const warnings = [
     ...(idle.size > 0 ? [idleWarning(idle, runs.length)] : []),
     findings,
-    unreached.map(
-      ([name]) =>
-        `sometimes "${name}" was never true in ${count(runs.length, "seed")}, so that situation is untested.`,
-    ),
-    [...warned.values()].map(({ text }) => text).sort(),
+    config.isExcerpt ? unreached.map(({ text }) => text) : [],
     unknownNamesHint([...unknownNames].sort()) ?? [],
   ].flat();
   return {
     runs: runs.filter(({ seed }) => seed <= end).sort((a, b) => a.seed - b.seed),
     warnings: failed === undefined ? warnings.map((text) => `${plan.name}: ${text}`) : [],
     sometimes: Object.fromEntries(sometimes),
+    gaps: [
+      ...[...gaps].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, { text }]) => ({ name, text })),
+      ...(config.isExcerpt ? [] : unreached),
+    ],
     failed,
     first,
   };
 }
 
-/** What the passing runs have tested, such as `412 operations succeeded, and 23 faults fell among them`. */
+/** What the passing runs have tested, such as `412 operations succeeded, and 23 faults fell during the workload`. */
 export function coverageText(runs: readonly Run[]): string {
-  const sum = (field: "operations" | "faultsUnderLoad"): number =>
+  const sum = (field: "operations" | "faultsInjected" | "faultsUnderLoad"): number =>
     runs.reduce((total, run) => total + run[field], 0);
-  return `${count(sum("operations"), "operation")} succeeded, and ${count(sum("faultsUnderLoad"), "fault")} fell during the workload`;
+  const faults =
+    sum("faultsInjected") === 0
+      ? "no fault was injected"
+      : `${count(sum("faultsUnderLoad"), "fault")} fell during the workload`;
+  return `${count(sum("operations"), "operation")} succeeded, and ${faults}`;
 }
 
 function strictFailure(trial: Trial, findings: readonly string[]): FailedTrial {
@@ -132,7 +143,7 @@ function strictFailure(trial: Trial, findings: readonly string[]): FailedTrial {
       .map((text) => `Also, ${text}`)
       .join("\n"),
     at: trial.outcome?.simulatedMicros ?? 0,
-    hint: "The option `strict` makes this a failure instead of a warning.",
+    hint: "With `strict: false`, this is only a warning.",
   } as const;
   return { ...trial, problem };
 }

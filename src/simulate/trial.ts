@@ -21,8 +21,10 @@ import { unawaitedHostHint } from "./untested.ts";
  * - `abort`: the real process that held the run aborted or ran out of memory.
  * - `nondeterminism`: two runs of one seed differ.
  * - `idle`: the client reached no host, or its checks had nothing to judge, in any seed; or `strict` found the runs empty.
+ * - `untested`: the runs passed, but could not test something that the option `accept` does not name.
  */
-export type FailureKind = Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle";
+export type FailureKind =
+  Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle" | "untested";
 
 export interface Problem extends Omit<Failure, "kind"> {
   readonly kind: FailureKind;
@@ -202,6 +204,7 @@ export function runOf(outcome: RunOutcome, hasTimeline = true): Run {
     events,
     simulatedSeconds,
     operations: outcome.coverage.operations,
+    faultsInjected: outcome.coverage.faultsInjected,
     faultsUnderLoad: outcome.coverage.faultsUnderLoad,
     requests,
     starts,

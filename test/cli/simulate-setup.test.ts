@@ -52,6 +52,7 @@ describe("the setup of a simulation @slow", () => {
     const { runs } = await run({
       hosts: { app: "forgetful.cjs" },
       faults: { "network.reset": 0.2, crashNode: "200ms" },
+      strict: false,
       async setup(sim) {
         for (let n = 0; n < 50; n++) await fetch(`http://app/${n}`, { method: "PUT" });
         await sim.sleep(3_000);
@@ -97,19 +98,28 @@ describe("the setup of a simulation @slow", () => {
 describe("a simulation that tests next to nothing @slow", () => {
   const { run, failing } = inProject(files);
   const warningsOf = async (faults: object): Promise<string> =>
-    (await run({ hosts: { app: "forgetful.cjs" }, faults, seconds: 6, client: keepReading })).warnings.join(
-      "\n",
-    );
+    (
+      await run({ hosts: { app: "forgetful.cjs" }, faults, seconds: 6, client: keepReading, strict: false })
+    ).warnings.join("\n");
 
-  it("warns with the remedy if the faults are over before the service listens, and fails if it is strict", async () => {
-    const { warnings, runs } = await run(slowStart);
+  it("fails with the remedy if the faults are over before the service listens, and only warns if it is not strict", async () => {
+    const { warnings, runs } = await run({ ...slowStart, strict: false });
     expect(runs[0].faultsUnderLoad).to.equal(0);
     expect(warnings.join("\n")).to.match(
       /no fault fell while the workload ran .* app first listened .* `setup/,
     );
-    const { kind, message } = await failing({ ...slowStart, strict: true });
+    const { kind, message } = await failing(slowStart);
     expect(kind).to.equal("idle");
     expect(message).to.include("tested too little");
+  });
+
+  it("passes if it asks for no faults, and says that none was injected", async () => {
+    const options = { hosts: { app: "forgetful.cjs" }, seconds: 3, client: keepReading };
+    const calm = await run(options);
+    expect(calm.report).to.match(/^\d+ operations succeeded, and no fault was injected$/);
+    expect(calm.runs[0].faultsInjected).to.equal(0);
+    const faulty = await run({ ...options, faults: { crashNode: "1s" } });
+    expect(faulty.report).to.match(/faults? fell during the workload$/);
   });
 
   it("names a host that keeps exiting, unless it recovers", async () => {
@@ -118,9 +128,7 @@ describe("a simulation that tests next to nothing @slow", () => {
       seconds: 2,
       client: keepReading,
     });
-    expect((await run(failingTimes(100))).warnings.join("\n")).to.match(
-      /worker kept exiting .*QUEUE_URL is not set/,
-    );
+    expect((await failing(failingTimes(100))).message).to.match(/worker kept exiting .*QUEUE_URL is not set/);
     expect((await run(failingTimes(4))).warnings).to.deep.equal([]);
   });
 

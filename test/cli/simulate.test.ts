@@ -85,7 +85,12 @@ describe("simulate @slow", function () {
   });
 
   it("crashes a host that is idle", async () => {
-    const { runs } = await run({ client: () => 1, seconds: 2, faults: { crashNode: "500ms" } });
+    const { runs } = await run({
+      client: () => 1,
+      seconds: 2,
+      faults: { crashNode: "500ms" },
+      strict: false,
+    });
     expect(runs[0]?.starts).to.be.above(1);
   });
 
@@ -147,6 +152,7 @@ describe("simulate @slow", function () {
       client: () => 1,
       seconds: 2,
       faults: { crashNode: "300ms" },
+      strict: false,
     };
     const notes = (await run(options)).runs[0]?.timeline.flatMap((one) =>
       one.kind === "note" ? one.text : [],
@@ -156,8 +162,8 @@ describe("simulate @slow", function () {
 
   it("does not pass silently if nothing worked or no fault occurred", async () => {
     expect(await failureOf({ hosts: { b: "counter.cjs" } })).to.include({ kind: "idle" });
-    const { warnings } = await run({ faults: { crashNode: "1h" } });
-    expect(warnings.join()).to.include("faults are configured, but none occurred");
+    const { message } = await failureOf({ faults: { crashNode: "1h" } });
+    expect(message).to.include("faults are configured, but none occurred");
   });
 
   it("reports a turn that never ends, with its host, timeline and stack", async () => {

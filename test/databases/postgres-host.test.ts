@@ -147,7 +147,8 @@ describe("a PostgreSQL host @slow", function () {
     const hosts = {
       db: postgres({ schema: [schema, "alter table t set unlogged"], settings: { max_connections: 1 } }),
     };
-    const result = async (faults) => (await run({ hosts, client, data, faults })).runs[0].value;
+    const result = async (faults) =>
+      (await run({ hosts, client, data, faults, strict: false })).runs[0].value;
     expect(await result({ "postgres.resetAfterCommit": 1 })).to.deep.equal([
       "53300",
       "ECONNRESET",
@@ -157,8 +158,8 @@ describe("a PostgreSQL host @slow", function () {
     expect(await result({ "postgres.tooManyConnections": 1 })).to.equal("53300");
   });
 
-  it("queries the database that is named, and says when a program uses another", async () => {
-    const { runs, warnings } = await run({
+  it("queries the database that is named, and fails if a program uses another", async () => {
+    const options = {
       data,
       async client(sim) {
         const { connect } = await import(sim.data);
@@ -168,33 +169,45 @@ describe("a PostgreSQL host @slow", function () {
         return [await sim.query("db:app", "table notes"), await sim.query("db", "table notes").catch(String)];
       },
       check: async (_, { query }) => (await query("db:app", "table notes")).length === 1,
-    });
+    };
+    const { runs } = await run({ ...options, accept: ["db database"] });
     const hint = /a program uses the database "app".*query\("db:app"\).*`database: "app"`/;
     expect(runs[0].value[0]).to.deep.equal([{ n: 7 }]);
     expect(runs[0].value[1]).to.match(hint);
-    expect(warnings.join()).to.match(hint);
+    expect((await failing(options)).message).to.match(hint);
   });
 
-  it("warns once of each routine whose statements do not interleave, even if it is strict", async () => {
+  it("fails for each routine whose statements do not interleave, unless it is accepted by name", async () => {
     const routines = `create procedure outer_one(id int) language plpgsql as 'begin perform steps(); end';
       create function steps() returns void language sql as 'select n from t; update t set n = 1';
       create function one_step() returns void language sql as 'update t set n = 1';
-      create function reads() returns int stable language sql as 'select n from t; select n from t';`;
-    const { warnings } = await run({
+      create function reads() returns int stable language sql as 'select n from t; select n from t';
+      create table orders (id int);
+      create function audit() returns trigger language plpgsql
+        as 'begin perform from t; update t set n = 3; return new; end';
+      create trigger audited after insert on public.orders for each row execute function audit();`;
+    const options = {
       hosts: { db: postgres({ schema: [schema, routines] }) },
       data,
       seeds: 2,
-      strict: true,
+      strict: false,
       async client(sim) {
         const { connect } = await import(sim.data);
         const [session] = [await connect(), await connect()];
         await session("select one_step(), reads(); do 'begin update t set n = 2; end'");
         await sim.query("db", "do 'begin perform one_step(); perform one_step(); end'");
         await sim.clients(1, ({ n }) => session(`select 1; call outer_one(${sim.seed + n})`));
+        await session("insert into orders values (1)");
       },
-    });
-    expect(warnings).to.have.length(1);
-    expect(warnings[0]).to.match(/client sent "call outer_one\(1\)" to db.*statements of steps\(\)/);
+    };
+    const { kind, message } = await failing(options);
+    expect(kind).to.equal("untested");
+    expect(message)
+      .to.match(/client sent "call outer_one\(1\)" to db.*statements of steps\(\)/)
+      .and.include('accept: ["audit()", "steps()"]');
+    expect((await failing({ ...options, accept: ["audit()"] })).message).to.include('accept: ["steps()"]');
+    const { report } = await run({ ...options, accept: ["audit()", "steps()"] });
+    expect(report).to.include("accepted as untested: audit(), steps()");
   });
 
   it("accepts sessions as soon as the faults end, and reports no unsynced data", async () => {

@@ -85,7 +85,7 @@ describe("the setup of a service with PostgreSQL @slow", function () {
   });
 
   it("does not count the queries that observe a failing workload as operations", async () => {
-    const options = { ...optionsWith({}), strict: true };
+    const options = optionsWith({});
     const { message } = await failing({
       ...options,
       async client(sim) {
@@ -114,6 +114,6 @@ describe("the setup of a service with PostgreSQL @slow", function () {
     };
     const { message } = await failing(options);
     expect(message.replace(/\s+/g, " ")).to.match(/app never listened: .* Add `setup\(\) \{\}`/);
-    expect((await run({ ...options, setup() {} })).runs[0].operations).to.be.above(10);
+    expect((await run({ ...options, setup() {}, strict: false })).runs[0].operations).to.be.above(10);
   });
 });

@@ -26,12 +26,14 @@ describe("always and sometimes", () => {
   for (const entry of Object.keys(services))
     it(`are checked in ${entry}`, async () => {
       const options = { hosts: { a: { entry, env: { STAY: 60_000 } } }, client, seeds: 2 };
-      const { sometimes, warnings } = await run(options);
+      const { sometimes, accepted } = await run({ ...options, accept: ["false", "not executed"] });
       expect(sometimes).to.deep.equal({ reached: 2, false: 0, "not executed": 0, "second seed": 1 });
-      expect(warnings.map((text) => /"(.*)" was never true/.exec(text)[1])).to.deep.equal([
-        "false",
-        "not executed",
-      ]);
+      expect(accepted).to.deep.equal(["false", "not executed"]);
+      const unreached = await failing({ ...options, accept: ["false"] });
+      expect(unreached.kind).to.equal("untested");
+      expect(unreached.message)
+        .to.include('"not executed" was never true')
+        .and.include('accept: ["not executed"]');
       const { kind, message } = await failing({ ...options, env: { BROKEN: 1 } });
       expect(kind).to.equal("assertion");
       expect(message)

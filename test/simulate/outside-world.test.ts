@@ -57,6 +57,7 @@ describe("the outside world of a simulation", () => {
       ),
       faults: { crashNode: { every: "200ms", hosts: ["order-service"] }, partition: "200ms" },
       data: names,
+      strict: false,
       async client(sim) {
         await sim.sleep(1000);
         return Promise.all(sim.data.map((name) => sim.retry(() => fetch(`https://${name}/`))));
@@ -127,7 +128,13 @@ describe("the outside world of a simulation", () => {
     [api]: () => "ok",
   };
   const faultsOf = async (faults) => {
-    const { runs } = await run({ hosts, faults, seconds: 5, client: (sim) => sim.sleep(5000) });
+    const { runs } = await run({
+      hosts,
+      faults,
+      seconds: 5,
+      strict: false,
+      client: (sim) => sim.sleep(5000),
+    });
     return runs[0].timeline.filter(({ kind }) => kind === "fault");
   };
 

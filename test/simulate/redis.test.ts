@@ -44,13 +44,13 @@ describe("Redis in a simulation", () => {
       expect(value.stored >= value.acknowledged).to.equal(keepsAll);
     });
 
-  it("reports its persistence, and falls back to the last snapshot as a stock server does", async () => {
+  it("reports its persistence, and by default falls back to the last snapshot as a stock server does", async () => {
     const options = { timeoutSeconds: 400 };
-    expect((await runClient("snapshots", { persistence: "snapshots" }, options)).value).to.deep.equal({
+    expect((await runClient("snapshots", {}, options)).value).to.deep.equal({
       reported: ["appendonly", "no", "appendfsync", "everysec"],
       kept: Array(2).fill(["1", null]),
     });
-    const { reported } = (await runClient("snapshots", {}, options)).value;
+    const { reported } = (await runClient("snapshots", { persistence: "always" }, options)).value;
     expect(reported).to.deep.equal(["appendonly", "yes", "appendfsync", "always"]);
   });
 
@@ -107,11 +107,12 @@ describe("Redis in a simulation", () => {
 
   it("repeats contended runs under faults, and keeps transactions atomic", async () => {
     const { runs } = await withPackages({
-      hosts: { cache: redis(), a: "redis-counter.js", b: "redis-counter.js" },
+      hosts: { cache: redis({ persistence: "always" }), a: "redis-counter.js", b: "redis-counter.js" },
       client: "redis-clients.js",
       data: "contention",
       seeds: isFull ? 100 : 2,
       seconds: 2,
+      strict: isFull,
       faults: { crashNode: "1s", pause: "4s", partition: "4s", "network.reset": 0.002 },
       checkDeterminism: true,
       async check(acknowledged, { query }) {

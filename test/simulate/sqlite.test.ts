@@ -80,6 +80,7 @@ describe("SQLite in a simulation", () => {
         ...bank(driver, pragmas),
         seeds: isFull ? 100 : 2,
         seconds: 3,
+        strict: isFull,
         faults: { crashNode: "1s", powerLoss: "2s", fullDisk: "6s", "disk.writeError": 0.002 },
         checkDeterminism: true,
         check: async (...result) => expect(await lostTransfers(...result)).to.deep.equal([]),

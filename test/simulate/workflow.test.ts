@@ -15,9 +15,9 @@ function node(args: readonly string[], env = {}) {
 
 describe("simulate in CI", () => {
   const { run } = inProject({
-    "saved.cjs": `const { FAULT = "crashNode", FIXED, OFF } = process.env;
+    "saved.cjs": `const { FAULT = "crashNode", FIXED, OFF, ACCEPT = "" } = process.env;
 require("quorumlog/simulate").simulate({
-  hosts: { a: "counter.cjs" }, client: "client.mjs", faults: { [FAULT]: "1s" }, seconds: 6, seeds: 1, shrink: 4, regressions: !OFF,
+  hosts: { a: "counter.cjs" }, client: "client.mjs", faults: { [FAULT]: "1s" }, seconds: 6, seeds: 1, shrink: 4, regressions: !OFF, accept: [ACCEPT],
   check({ acked, count }, { seed }) {
     if (!FIXED && seed === 77 && count < acked) throw new Error("lost");
     if (FIXED && acked < 12) throw new Error("too few requests");
@@ -48,7 +48,7 @@ require("quorumlog/simulate").simulate({
     await assert.rejects(seedsWith({ QUORUMLOG_BUDGET: "5" }), /QUORUMLOG_BUDGET must be/);
   });
 
-  it("replays a saved failure before its seeds, unless the faults have changed", () => {
+  it("replays a saved failure before its seeds, and fails if it cannot, unless the file is accepted", () => {
     expect(node(["saved.cjs"], { QUORUMLOG_SEED: "77" }).output).to.include("Seed 77 failed");
     expect(node(["saved.cjs"]).output)
       .to.include("Seed 77 failed")
@@ -59,7 +59,12 @@ require("quorumlog/simulate").simulate({
     // The shrunk run is too short for the check of the fixed version.
     expect(JSON.parse(fs.readFileSync(`failures/${saved}`, "utf8")).durationMicros).to.be.below(2_200_000);
     expect(node(["saved.cjs"], { FIXED: "1" }).output).to.match(/^1\nsaved: seeds \S+ passed; .*\n$/);
-    expect(node(["saved.cjs"], { FAULT: "pause" }).output).to.match(/^0\n.*was not replayed/s);
+    const skipped = node(["saved.cjs"], { FAULT: "pause" });
+    expect(skipped.status).to.equal(1);
+    expect(skipped.output).to.include("was not replayed").and.include(`accept: ["${saved}"]`);
+    expect(node(["saved.cjs"], { FAULT: "pause", ACCEPT: saved }).output).to.match(
+      /^0\n.*accepted as untested/,
+    );
   });
 });
 

@@ -115,7 +115,16 @@ function scenarioTargets(): Target[] {
     scenario.startsWith("prod-")
       ? {
           type: "script",
-          args: ["dist/cli/quorumlog.js", "sim", "--scenario", scenario, "--seed", `${seed}`, "--no-shrink"],
+          args: [
+            "dist/cli/quorumlog.js",
+            "sim",
+            "--scenario",
+            scenario,
+            "--seed",
+            `${seed}`,
+            "--no-shrink",
+            "--no-strict",
+          ],
         }
       : { type: "scenario", scenario, seed };
   return [...scenarios, ...prodScenarios].map(({ name }) => ({

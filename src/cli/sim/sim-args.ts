@@ -55,7 +55,7 @@ export interface SimArguments {
   readonly many: boolean;
   readonly jobs: number;
   readonly json: boolean;
-  /** Whether runs that have tested next to nothing fail. */
+  /** Whether runs that have tested next to nothing fail. A replayed run was shrunk to do little. */
   readonly isStrict: boolean;
   /** Whether the report of one run lists its settings. */
   readonly settings: boolean;
@@ -122,7 +122,7 @@ export function parseRunArguments(raw: RawSimOptions): Omit<SimArguments, "simul
     many,
     jobs: raw.jobs === undefined ? 1 : parseJobs(raw.jobs),
     json: raw.json === true,
-    isStrict: raw.strict === true,
+    isStrict: raw.strict ?? replay === undefined,
     settings: raw.settings === true,
     trace: raw.trace,
     decisions: raw.decisions,

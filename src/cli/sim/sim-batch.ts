@@ -5,8 +5,9 @@ import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { runInWorkers } from "./seed-workers.ts";
 import { runOptionsOf, type SimArguments } from "./sim-args.ts";
+import { verdictExitCodes } from "./sim-report.ts";
 import { simulateSeed } from "./sim-seed.ts";
-import { exitLowCoverage, Summary } from "./sim-summary.ts";
+import { Summary } from "./sim-summary.ts";
 import { summaryReport } from "./summary-report.ts";
 import { Untested } from "./untested.ts";
 
@@ -35,15 +36,17 @@ export async function simulateMany(args: SimArguments, interrupt: Interrupt): Pr
   const interrupted = interrupt.requested && summary.seeds < total;
   if (interrupted) process.stderr.write(`interrupted after ${summary.seeds} of ${total} seeds\n`);
   const wallMs = performance.now() - started;
+  const isUntested = summary.hasLowCoverage || (args.isStrict && untested.isInsufficient);
+  const verdict = summary.verdict === "pass" && isUntested && !interrupted ? "untested" : summary.verdict;
   process.stdout.write(
     args.json
-      ? `${JSON.stringify({ ...summary.json(wallMs), interrupted })}\n`
-      : summaryReport(summary, args, wallMs),
+      ? `${JSON.stringify({ ...summary.json(wallMs), verdict, interrupted })}\n`
+      : summaryReport(summary, verdict, args, wallMs),
   );
   if (interrupted) return undefined;
-  const isUntested = untested.warn();
+  untested.warn(args.isStrict);
   if (args.page !== undefined) await pageOfOne(args, summary, interrupt);
-  return summary.exitCode || (isUntested && args.isStrict ? exitLowCoverage : 0);
+  return verdictExitCodes[verdict];
 }
 
 /** The page shows the seed that fails earliest, or the first seed if all passed. */

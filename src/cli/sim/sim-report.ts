@@ -8,15 +8,19 @@ import type { RunResult, Scenario, Verdict } from "../../sim/engine/scenario.ts"
 import { formatMicros } from "../../sim/faults/settings.ts";
 import { colours } from "./colours.ts";
 import type { SimArguments, SimPlan } from "./sim-args.ts";
-import { settingsLines } from "./sim-settings.ts";
+import { hasFaults, noFaultLine, settingsLines } from "./sim-settings.ts";
+
+/** `untested`: every run passed, but together they tested too little. */
+export type CommandVerdict = Verdict | "untested";
 
 /** The exit code of each verdict. With many runs, the most serious verdict wins. */
-export const verdictExitCodes: { readonly [verdict in Verdict]: number } = {
+export const verdictExitCodes: { readonly [verdict in CommandVerdict]: number } = {
   pass: 0,
   safety: 1,
   liveness: 3,
   nondeterminism: 4,
   crash: 5,
+  untested: 6,
 };
 const bySeriousness: readonly Verdict[] = ["safety", "crash", "nondeterminism", "liveness", "pass"];
 
@@ -63,6 +67,7 @@ export function replayCommand(plan: SimPlan, seed: number, replayed?: string): s
 /** The text report of one run. It fits one screen. */
 export function report(options: {
   readonly result: RunResult;
+  readonly verdict: CommandVerdict;
   readonly wallMs: number;
   readonly args: SimArguments;
   readonly story: Story;
@@ -70,7 +75,7 @@ export function report(options: {
   /** The report of the shrunk failure. */
   readonly short?: readonly string[] | undefined;
 }): string {
-  const { result, wallMs, args, story, histories, short } = options;
+  const { result, verdict, wallMs, args, story, histories, short } = options;
   const { scenario, seed, nodes, machines, violation } = result;
   const size = machines > nodes ? count(machines, "machine") : count(nodes, "node");
   const about = scenarioOf(args.simulation.scenario, seed, nodes).summary;
@@ -85,7 +90,8 @@ export function report(options: {
     lines.push(`  ${replayCommand(args.plan, seed, args.replayFile)}`);
   } else {
     lines.push(...story.lines(result, histories), "");
-    lines.push(`${verdictText("pass")}  ${passedText(result, args.simulation.scenario)}`, `      ${end}`);
+    lines.push(`${verdictText(verdict)}  ${passedText(result, args.simulation.scenario)}`);
+    lines.push(...(hasFaults(result) ? [] : [noFaultLine]), `      ${end}`);
     lines.push(...checked.map((text) => `      ${text}`), ...nextLines(args));
   }
   return `${lines.join("\n")}\n`;
@@ -119,6 +125,6 @@ function nextLines({ plan, firstSeed }: SimArguments): string[] {
   ];
 }
 
-export function verdictText(verdict: Verdict): string {
+export function verdictText(verdict: CommandVerdict): string {
   return verdict === "pass" ? colours.green("PASS") : colours.red(`FAIL (${verdict})`);
 }

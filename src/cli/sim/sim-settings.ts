@@ -8,6 +8,13 @@ export function enabledFaults({ settings, nodes, machines }: RunResult): readonl
   return faultNames.filter((name) => settings[`nemesis.${name}`] > 0 && isApplicable(name, nodes, machines));
 }
 
+/** Whether any fault was injected. */
+export function hasFaults({ disturbances, faults }: RunResult): boolean {
+  return Object.keys({ ...disturbances, ...faults }).length > 0;
+}
+
+export const noFaultLine = "      No fault was injected.";
+
 /**
  * What `--settings` adds to the report of a run: every effective setting, and how often each fault was
  * injected.

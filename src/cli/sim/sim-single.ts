@@ -16,7 +16,6 @@ import { progressOf } from "./run-progress.ts";
 import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { jsonOf, replayCommand, report, verdictExitCodes } from "./sim-report.ts";
 import { simulateSeed } from "./sim-seed.ts";
-import { exitLowCoverage } from "./sim-summary.ts";
 import { isModule } from "./simulation.ts";
 import { Untested } from "./untested.ts";
 
@@ -127,16 +126,17 @@ export async function simulateOne(
     ? await (await import("./shorten.ts")).shorten(args, { result, duration, interrupt })
     : undefined;
   if (args.page !== undefined) await writePage(args, ended, { short: short?.run, seeds });
-  if (seeds === undefined)
-    process.stdout.write(
-      args.json
-        ? `${JSON.stringify({ ...jsonOf(result, wallMs), ...short?.json })}\n`
-        : report({ result, wallMs, args, story, histories, short: short?.lines }),
-    );
+  if (seeds !== undefined) return verdictExitCodes[result.verdict];
   const untested = new Untested(args.plan.overrides);
   untested.add(result);
-  const isUntested = seeds === undefined && untested.warn();
-  return isUntested && args.isStrict ? exitLowCoverage : verdictExitCodes[result.verdict];
+  const verdict = args.isStrict && untested.isInsufficient ? "untested" : result.verdict;
+  process.stdout.write(
+    args.json
+      ? `${JSON.stringify({ ...jsonOf(result, wallMs), verdict, ...short?.json })}\n`
+      : report({ result, verdict, wallMs, args, story, histories, short: short?.lines }),
+  );
+  untested.warn(args.isStrict);
+  return verdictExitCodes[verdict];
 }
 
 /** Runs the seed and writes its trace. @returns undefined if interrupted. */

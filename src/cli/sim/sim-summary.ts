@@ -4,14 +4,9 @@ import { faultDescriptions, type NemesisFault } from "../../sim/faults/catalogue
 import { addAliasKeys } from "../../sim/faults/released-names.ts";
 import { Counts } from "./sim-counts.ts";
 import { Medians } from "./sim-medians.ts";
-import { mostSerious, rate, verdictExitCodes } from "./sim-report.ts";
-import { enabledFaults } from "./sim-settings.ts";
+import { mostSerious, rate } from "./sim-report.ts";
+import { enabledFaults, hasFaults } from "./sim-settings.ts";
 
-/**
- * Every run passed, but coverage is too low: a rare situation was never reached, or the median run is below
- * the floor.
- */
-export const exitLowCoverage = 6;
 /** Coverage is enforced from this many seeds on. Fewer may miss something by chance. */
 export const coverageSeedsMin = 500;
 
@@ -29,6 +24,7 @@ export class Summary {
   elections = 0;
   events = 0;
   simulatedMicros = 0;
+  hadFaults = false;
   readonly faults: Map<string, number> = new Map();
   readonly failed: Failed[] = [];
   readonly medians: Medians = new Medians();
@@ -51,6 +47,7 @@ export class Summary {
     this.nemesisFaults.add(result.disturbances, enabledFaults(result));
     this.medians.add(result);
     this.seeds += 1;
+    this.hadFaults ||= hasFaults(result);
     this.acked += result.acked;
     this.elections += result.elections;
     this.events += result.events;
@@ -81,9 +78,9 @@ export class Summary {
     return this.seeds < coverageSeedsMin || floor === undefined ? [] : this.medians.below(floor);
   }
 
-  get exitCode(): number {
-    const lowCoverage = this.missed.length > 0 || this.belowFloor.length > 0;
-    return this.verdict === "pass" && lowCoverage ? exitLowCoverage : verdictExitCodes[this.verdict];
+  /** Whether a rare situation was never reached, or the median run is below the floor. */
+  get hasLowCoverage(): boolean {
+    return this.missed.length > 0 || this.belowFloor.length > 0;
   }
 
   get faultCounts(): Readonly<Record<string, number>> {

@@ -47,7 +47,8 @@ export function simProgram(): Command {
     .option("--override <name=value>", "change a setting, such as network.loss=0.1", collect)
     .option("--settings", "show the settings of the run")
     .option("--check-determinism", "run each seed twice and compare")
-    .option("--strict", "fail if the runs test next to nothing")
+    .option("--strict", "fail if the runs test next to nothing (default)")
+    .option("--no-strict", "only warn if they do")
     .option("--no-assertions", "turn off the nodes' own assertions")
     .option("--trace <file>", "write all events, one JSON object per line")
     .option("--decisions <file>", "write the run's random decisions")
@@ -64,8 +65,8 @@ export function simProgram(): Command {
       "after",
       `
 Exit codes: 0 passed, 1 safety violation, 2 usage error, 3 liveness violation,
-4 not deterministic, 5 crash, 6 insufficient coverage (with --strict, or in 500
-seeds or more), 74 output failed, 130 interrupted, 143 terminated.
+4 not deterministic, 5 crash, 6 the runs tested too little, 74 output failed,
+130 interrupted, 143 terminated.
 Your own scenario: --scenario FILE.js, see docs/SIMULATOR-API.md. The file may
 also export the options of simulate(), to run ordinary Node.js services.`,
     );

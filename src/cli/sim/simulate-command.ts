@@ -7,7 +7,6 @@ import { simulatorFrom } from "../../prod/base/invocation.ts";
 import { quoted } from "../../prod/base/platform.ts";
 import { ProgressLine } from "../../prod/base/progress-line.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import type { Verdict } from "../../sim/engine/scenario.ts";
 import { type Config, parseOptions } from "../../simulate/config.ts";
 import { withEnvironment } from "../../simulate/environment.ts";
 import { excerpt } from "../../simulate/excerpt.ts";
@@ -19,22 +18,22 @@ import { SelfTestError } from "../../simulate/pool.ts";
 import type { Origin } from "../../simulate/report.ts";
 import type { Replay } from "../../simulate/saved-failures.ts";
 import { stepsOf } from "../../simulate/steps.ts";
-import { coverageText } from "../../simulate/sweep.ts";
 import type { FailureKind } from "../../simulate/trial.ts";
 import { fieldsOf, OptionError } from "../../simulate/values.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { parseRunArguments, type RawSimOptions, splitOverrides } from "./sim-args.ts";
-import { verdictExitCodes, verdictText } from "./sim-report.ts";
+import { type CommandVerdict, verdictExitCodes, verdictText } from "./sim-report.ts";
 import { moduleOf } from "./simulation.ts";
 
-const verdicts: { readonly [kind in FailureKind]: Verdict } = {
+const verdicts: { readonly [kind in FailureKind]: CommandVerdict } = {
   check: "safety",
   assertion: "safety",
   history: "safety",
   client: "safety",
   timeout: "liveness",
   hang: "liveness",
-  idle: "liveness",
+  idle: "untested",
+  untested: "untested",
   nondeterminism: "nondeterminism",
   exit: "crash",
   refused: "crash",
@@ -139,10 +138,11 @@ async function configure(
       firstSeed: args.firstSeed,
       lastSeed: args.lastSeed,
       isPinned: true,
+      isExcerpt: raw.seed !== undefined,
     }),
     ...(raw.jobs !== undefined && { jobs: args.jobs }),
     plan: { ...config.plan, duration: args.plan.duration ?? config.plan.duration },
-    isStrict: config.isStrict || args.isStrict,
+    isStrict: raw.strict ?? config.isStrict,
     shrinkRuns: shrinks ? budget : 0,
     checkDeterminism: config.checkDeterminism || args.plan.checkDeterminism,
   };
@@ -153,7 +153,7 @@ function originOf(scenario: string, { plan }: Config, raw: RawSimOptions): Origi
   const flags = [
     ...(raw.duration === undefined ? [] : ["--duration", raw.duration]),
     ...(raw.override ?? []).flatMap((override) => ["--override", override]),
-    ...(raw.strict === true ? ["--strict"] : []),
+    ...(raw.strict === undefined ? [] : [raw.strict ? "--strict" : "--no-strict"]),
     ...(raw.checkDeterminism === true ? ["--check-determinism"] : []),
   ];
   return {
@@ -178,7 +178,7 @@ function writePage(file: string, html: string): void {
   }
 }
 
-function passedText({ runs, first }: Result, wallMs: number): string {
+function passedText({ runs, first, report }: Result, wallMs: number): string {
   const sum = (field: "simulatedSeconds" | "requests"): number =>
     runs.reduce((total, run) => total + run[field], 0);
   const outcome = runs.length === 1 ? first?.outcome : undefined;
@@ -189,14 +189,15 @@ function passedText({ runs, first }: Result, wallMs: number): string {
   return [
     ...(timeline.length === 0 ? [] : [...timeline, ""]),
     `${verdictText("pass")}  ${what} passed, with ${count(sum("requests"), "HTTP request")}; ${times}${hash}`,
-    `      ${coverageText(runs)}`,
+    `      ${report}`,
   ].join("\n");
 }
 
-function jsonOf({ runs, warnings, sometimes, replayed, failure }: Result): object {
+function jsonOf({ runs, warnings, sometimes, replayed, report, accepted, failure }: Result): object {
   // The client's value may have no JSON form.
   const passed = runs.map(({ value: _, ...run }) => run);
-  if (failure === undefined) return { passed, warnings, sometimes, replayed, failure: null };
+  if (failure === undefined)
+    return { passed, warnings, sometimes, replayed, report, accepted, failure: null };
   const { failed, shrunk, page, replay } = failure;
   const { kind, host, message, detail, at } = failed.problem;
   const faults = faultGroups(shrunk.trial.outcome?.decisions ?? []).length;

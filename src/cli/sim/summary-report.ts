@@ -3,15 +3,20 @@ import { focusOf } from "../../explain/story/focus.ts";
 import { count, wrapped } from "../../explain/story/lines.ts";
 import { propertyOf } from "../../explain/story/properties.ts";
 import type { SimArguments } from "./sim-args.ts";
-import { rate, replayCommand, verdictText } from "./sim-report.ts";
-import { faultsText } from "./sim-settings.ts";
+import { type CommandVerdict, rate, replayCommand, verdictText } from "./sim-report.ts";
+import { faultsText, noFaultLine } from "./sim-settings.ts";
 import { coverageSeedsMin, type Failed, type Summary } from "./sim-summary.ts";
 
 /** The most additional seeds that are listed for the same property. */
 const otherSeedsMax = 12;
 
 /** The text summary of many seeds. */
-export function summaryReport(summary: Summary, args: SimArguments, wallMs: number): string {
+export function summaryReport(
+  summary: Summary,
+  verdict: CommandVerdict,
+  args: SimArguments,
+  wallMs: number,
+): string {
   const { seeds, passed, failed } = summary;
   const seconds = wallMs / 1e3;
   const checksCoverage = seeds >= coverageSeedsMin;
@@ -23,7 +28,8 @@ export function summaryReport(summary: Summary, args: SimArguments, wallMs: numb
     `${head}: ${passed} of ${seeds} passed${left === 0 ? "" : `, ${left} did not run`}`,
     "",
     ...(failed.length === 0 ? [] : failureGroups(failed, args)),
-    `${verdictText(summary.verdict)}  ${count(summary.acked, "append")} acknowledged, ${count(summary.elections, "election")}`,
+    `${verdictText(verdict)}  ${count(summary.acked, "append")} acknowledged, ${count(summary.elections, "election")}`,
+    ...(summary.hadFaults ? [] : [noFaultLine]),
     ...(args.plan.checkDeterminism ? [checkedString(summary)] : []),
     `      ${(summary.simulatedMicros / 1e6).toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ${(seeds / seconds).toFixed(1)} seeds/s, ${rate(summary.events, wallMs)} events/s`,
     `      The median seed: ${count(acked, "append")}, ${count(faults, "fault")}, ${(simulatedMs / 1e3).toFixed(1)} s`,

@@ -1,7 +1,7 @@
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import { faultNames, type NemesisFault } from "../../sim/faults/catalogue.ts";
 import { parseOverrides } from "../../sim/faults/overrides.ts";
-import { enabledFaults } from "./sim-settings.ts";
+import { enabledFaults, hasFaults } from "./sim-settings.ts";
 
 const operationsMin = 3;
 
@@ -25,13 +25,17 @@ export class Untested {
     if (result.verdict !== "pass") return;
     this.passed += 1;
     if (result.acked < operationsMin) this.empty += 1;
-    const faults = Object.keys({ ...result.disturbances, ...result.faults });
-    if (enabledFaults(result).length > 0 && faults.length === 0) this.calm += 1;
+    if (enabledFaults(result).length > 0 && !hasFaults(result)) this.calm += 1;
   }
 
-  /** Prints a warning for each finding to stderr. @returns whether there was any. */
-  warn(): boolean {
-    if (this.passed === 0) return false;
+  /** A minority of the runs may test little by chance. */
+  get isInsufficient(): boolean {
+    return this.passed > 0 && (this.pending.size > 0 || 2 * Math.max(this.empty, this.calm) > this.passed);
+  }
+
+  /** Prints each finding to stderr. */
+  warn(isStrict: boolean): void {
+    if (this.passed === 0) return;
     const warnings = [...this.pending].map((name) =>
       this.applicable.has(name)
         ? `nemesis.${name} was never injected. Raise its rate or --duration, or use a scenario that has what it affects.`
@@ -41,11 +45,12 @@ export class Untested {
       warnings.push(
         `fewer than ${operationsMin} client operations succeeded in ${this.empty} of ${this.passed} passing runs. Use milder faults, or a longer --duration.`,
       );
-    if (2 * this.calm > this.passed && warnings.length === 0)
+    if (2 * this.calm > this.passed && this.pending.size === 0)
       warnings.push(
         `no fault occurred in ${this.calm} of ${this.passed} passing runs. Use a longer --duration.`,
       );
-    for (const warning of warnings) process.stderr.write(`Warning: ${warning}\n`);
-    return warnings.length > 0;
+    const fails = isStrict && this.isInsufficient;
+    for (const warning of warnings) process.stderr.write(`${fails ? "Untested" : "Warning"}: ${warning}\n`);
+    if (fails) process.stderr.write("With --no-strict, this is only a warning.\n");
   }
 }

@@ -4,7 +4,7 @@ import type { DatabaseHost, DatabaseKind, DatabaseOptions } from "./hosts.ts";
 
 /** The options of `redis`. */
 export interface RedisOptions extends DatabaseOptions {
-  /** A crash keeps everything (`always`, the default), loses up to a second (`everysec`), loses all since the last snapshot, as a stock server does (`snapshots`), or loses all (`none`). */
+  /** A crash loses all since the last snapshot, as a stock server does (`snapshots`, the default), up to a second (`everysec`), nothing (`always`), or everything (`none`). */
   readonly persistence?: "always" | "everysec" | "snapshots" | "none";
   /** The password of the user `default`. Default: none. */
   readonly password?: string;
@@ -17,7 +17,7 @@ export function redis(options: RedisOptions = {}): DatabaseHost {
 
 export const redisKind: DatabaseKind = {
   keys: ["persistence", "password"],
-  parse(option, { persistence = "always", password }) {
+  parse(option, { persistence = "snapshots", password }) {
     if (
       persistence !== "always" &&
       persistence !== "everysec" &&

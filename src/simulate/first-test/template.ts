@@ -77,8 +77,6 @@ it("withstands races, crashes and partitions", () =>
     },${Object.keys(alias).length === 0 ? "" : `\n    alias: ${JSON.stringify(alias)},`}
     faults: "mixed",
     seeds: 10,
-    // Fail if the runs test next to nothing.
-    strict: true,
     // The faults begin after this function, which waits until the hosts listen. Create fixtures here.
     async setup(sim) {},
     // This function runs in the simulation, so it cannot use the variables and imports around it.

@@ -260,7 +260,8 @@ export type TimelineEvent =
 export interface Coverage {
   /** The client's requests, queries or operations that succeeded. */
   readonly operations: number;
-  /** The faults after the first of them, while the client kept sending. */
+  readonly faultsInjected: number;
+  /** The faults after the first of those operations, while the client kept sending. */
   readonly faultsUnderLoad: number;
   /** Whether the client has called `sim.clients`. */
   readonly hasLoops: boolean;
@@ -290,8 +291,8 @@ export interface RunOutcome {
   readonly inconclusive: string | undefined;
   /** Whether the condition of each `sometimes` held at least once. */
   readonly sometimes: readonly (readonly [name: string, isReached: boolean])[];
-  /** What the run could not simulate faithfully. Runs that warn of the same subject count as one warning. */
-  readonly warnings: ReadonlyMap<string, string>;
+  /** What the run could not simulate faithfully, by the name under which a test accepts it. */
+  readonly gaps: ReadonlyMap<string, string>;
   /** Files that a process looked for outside its working directory and did not find: `a: /etc/app.conf`. */
   readonly missingPaths: readonly string[];
   /** The first files that were not found inside a working directory, relative to it. */
@@ -319,7 +320,7 @@ export interface RunOutcome {
 export interface Assertions {
   /** Fails the run unless the condition holds. It never throws. @param details shown in the report. */
   always(condition: unknown, name: string, details?: unknown): void;
-  /** Marks a situation that the simulation should reach. It warns if the condition holds in no seed. */
+  /** Marks a situation that the simulation should reach. The simulation fails if the condition holds in no seed. */
   sometimes(condition: unknown, name: string): void;
 }
 

@@ -39,9 +39,8 @@ export interface RaceSummary extends RaceResult {
   readonly page?: string;
 }
 
-export interface RaceConfig extends Config {
-  readonly accept: readonly string[];
-}
+/** Here, `accept` names findings. */
+export type RaceConfig = Config;
 
 const sharedKeys: readonly (keyof FindRacesOptions & keyof SimulateOptions)[] = [
   ...(["hosts", "setup", "client", "data", "env", "alias", "seed", "timeoutSeconds"] as const),

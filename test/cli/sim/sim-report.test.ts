@@ -6,7 +6,14 @@ import { calmSettings } from "#sim/faults/settings";
 
 describe("verdicts", () => {
   it("have the exit codes of the manual", () => {
-    expect(verdictExitCodes).to.deep.equal({ pass: 0, safety: 1, liveness: 3, nondeterminism: 4, crash: 5 });
+    expect(verdictExitCodes).to.deep.equal({
+      pass: 0,
+      safety: 1,
+      liveness: 3,
+      nondeterminism: 4,
+      crash: 5,
+      untested: 6,
+    });
   });
 
   it("are ranked by severity: safety, crash, nondeterminism, liveness", () => {

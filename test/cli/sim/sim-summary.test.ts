@@ -38,39 +38,42 @@ describe("a summary of many seeds", () => {
     expect(summary.json(1)).to.deep.include({ medians: { simulatedMs: 61_000, acked: 20, faults: 17 } });
   });
 
-  it("exits with 6 below the scenario's floor, but not for fewer than 500 seeds", () => {
+  it("has low coverage below the scenario's floor, but not for fewer than 500 seeds", () => {
     const tame = (seed: number): Partial<RunResult> =>
       seed % 10 < 6 ? { acked: 999, faults: { late: 400 } } : {};
-    expect(summed(500).exitCode).to.equal(0);
-    expect(summed(499, tame).exitCode).to.equal(0);
+    expect(summed(500).hasLowCoverage).to.equal(false);
+    expect(summed(499, tame).hasLowCoverage).to.equal(false);
     const below = summed(500, tame);
-    expect(below.exitCode).to.equal(6);
+    expect(below.hasLowCoverage).to.equal(true);
     expect(below.belowFloor).to.deep.equal(["999 acknowledged appends, not 1000", "0 faults, not 15"]);
-    expect(summed(500, () => ({ simulatedMicros: 59 * second })).exitCode).to.equal(6);
+    expect(summed(500, () => ({ simulatedMicros: 59 * second })).hasLowCoverage).to.equal(true);
   });
 
-  it("exits with 6 when a required situation was never reached in 500 seeds", () => {
+  it("has low coverage when a required situation was never reached in 500 seeds", () => {
     const never = (): Partial<RunResult> => ({ situations: { "two-leaders": 3 } });
-    expect(summed(499, never).exitCode).to.equal(0);
-    expect(summed(500, never)).to.include({ exitCode: 6 });
+    expect(summed(499, never).hasLowCoverage).to.equal(false);
+    expect(summed(500, never)).to.include({ hasLowCoverage: true });
     expect(summed(500, never).json(1)).to.deep.include({
       missed: ["split-vote"],
       situations: { "split-vote": 0, "two-leaders": 1_500 },
     });
   });
 
-  it("exits with 6 when an enabled fault was never injected in 500 seeds", () => {
+  it("has low coverage when an enabled fault was never injected in 500 seeds", () => {
     const settings = { ...calmSettings(), "nemesis.sessionStorm": 5 * second };
-    expect(summed(499, () => ({ settings })).exitCode).to.equal(0);
+    expect(summed(499, () => ({ settings })).hasLowCoverage).to.equal(false);
     const idle = summed(500, () => ({ settings }));
-    expect(idle).to.include({ exitCode: 6 });
+    expect(idle).to.include({ hasLowCoverage: true });
     expect(idle.missed).to.deep.equal(["sessionStorm"]);
     expect(
-      summed(500, (seed) => (seed === 9 ? { settings, disturbances: { sessionStorm: 1 } } : {})).exitCode,
-    ).to.equal(0);
+      summed(500, (seed) => (seed === 9 ? { settings, disturbances: { sessionStorm: 1 } } : {}))
+        .hasLowCoverage,
+    ).to.equal(false);
   });
 
-  it("gives a violation's exit code precedence", () => {
-    expect(summed(500, (seed) => (seed === 7 ? { verdict: "safety", acked: 0 } : {})).exitCode).to.equal(1);
+  it("gives a violation precedence", () => {
+    expect(summed(500, (seed) => (seed === 7 ? { verdict: "safety", acked: 0 } : {})).verdict).to.equal(
+      "safety",
+    );
   });
 });

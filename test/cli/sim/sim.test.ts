@@ -29,6 +29,26 @@ const short = ["--scenario", "kill-leader", "--duration", "2s", "--override", "d
 describe("quorumlog sim", () => {
   const directory = temporaryDirectory("sim");
 
+  for (const seeds of [
+    ["--seed", "1"],
+    ["--seeds", "1..2"],
+  ])
+    it(`fails with 6 if a requested fault is never injected, with ${seeds[0]} @slow`, () => {
+      const args = [...short, ...seeds, "--override", "nemesis.pause=1h"];
+      const { code, stdout, stderr } = sim(...args);
+      expect(code).to.equal(6);
+      expect(stdout).to.include("FAIL (untested)").and.not.include("PASS");
+      expect(stderr).to.include("nemesis.pause was never injected");
+      expect(JSON.parse(sim(...args, "--json").stdout).verdict).to.equal("untested");
+      expect(sim(...args, "--no-strict").code).to.equal(0);
+    });
+
+  it("passes a scenario without faults, and says that none was injected @slow", () => {
+    const { code, stdout } = sim("--scenario", "latency");
+    expect(code).to.equal(0);
+    expect(stdout).to.include("No fault was injected.");
+  });
+
   it("reports one run in less than a screen: leaders, faults, the verdict and the next command", () => {
     const { code, stdout, stderr } = sim("--seed", "42", ...short);
     expect(code).to.equal(0);

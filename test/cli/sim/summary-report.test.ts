@@ -36,7 +36,7 @@ describe("the report of many seeds", () => {
   function report(...results: readonly RunResult[]): string {
     const summary = new Summary(findScenario("failover"));
     for (const one of results) summary.add(one);
-    return summaryReport(summary, args, 1_000);
+    return summaryReport(summary, summary.verdict, args, 1_000);
   }
 
   it("groups failures by property, whichever check found them, and shows the seed that fails soonest", () => {
@@ -63,7 +63,10 @@ describe("the report of many seeds", () => {
     const thrice = (described: object) => Object.fromEntries(Object.keys(described).map((name) => [name, 3]));
     const summary = new Summary(findScenario("failover"));
     summary.add({ ...result(1), situations: thrice(situations), disturbances: thrice(faultDescriptions) });
-    const text = summaryReport(summary, { ...args, settings: true }, 1_000).replace(/ +/g, " ");
+    const text = summaryReport(summary, summary.verdict, { ...args, settings: true }, 1_000).replace(
+      / +/g,
+      " ",
+    );
     for (const [name, meaning] of [...Object.entries(situations), ...Object.entries(faultDescriptions)])
       expect(text).to.contain(`${name} 3 100.0% ${meaning}`);
   });

@@ -22,7 +22,7 @@ function warningsOf(overrides, ...runs): string {
     return true;
   };
   try {
-    untested.warn();
+    untested.warn(true);
   } finally {
     process.stderr.write = write;
   }
@@ -42,6 +42,7 @@ describe("a simulation that passes without testing what was asked", () => {
   });
 
   it("warns of runs in which no operation succeeded", () => {
-    expect(warningsOf({}, {}, { acked: 0 })).to.include("in 1 of 2 passing runs");
+    expect(warningsOf({}, {}, { acked: 0 })).to.match(/^Warning: .* in 1 of 2 passing runs/);
+    expect(warningsOf({}, { acked: 0 })).to.match(/^Untested: /);
   });
 });

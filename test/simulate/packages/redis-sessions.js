@@ -10,6 +10,7 @@ export const expected = {
   afterGroupDeletion: ["NOGROUP", "NOGROUP"],
   afterInvalidArgument: "1",
   fromLua: ["6963200000503813", "1700000000123"],
+  selectInScript: { inScript: "1", afterScript: null, afterError: null, inTransaction: null },
   luaApi: { missing: [], replicates: 1, hasDistinctDraws: true },
 };
 
@@ -115,8 +116,16 @@ export default async function client({ data: address }, ioredis = import("ioredi
     replicates: await redis.eval("redis.set_repl(redis.REPL_ALL) return redis.replicate_commands()", 0),
     hasDistinctDraws: new Set([await redis.eval(draw, 0), await redis.eval(draw, 0)]).size === 2,
   };
+  const select = "redis.call('select', 1) redis.call('set', 'elsewhere', 1)";
+  const selectInScript = {
+    inScript: await redis.eval(`${select} return redis.call('get', 'elsewhere')`, 0),
+    afterScript: await redis.get("elsewhere"),
+    afterError: await redis.eval(`${select} error('failed')`, 0).catch(() => redis.get("elsewhere")),
+    inTransaction: (await redis.multi().eval(select, 0).get("elsewhere").exec())[1][1],
+  };
   await redis.quit();
   return {
+    selectInScript,
     luaApi,
     messages,
     leftAfterScans,

@@ -59,7 +59,7 @@ export const classicBugs = {
   orders: {
     bug: "a write to two stores without an outbox",
     schema: "create table orders (id text primary key, relayed bool default false);",
-    hosts: { cache: redis() },
+    hosts: { cache: redis({ persistence: "always" }) },
     async client(sim) {
       const history = sim.history();
       await sim.clients(3, ({ id }) =>
@@ -75,7 +75,7 @@ export const classicBugs = {
     bug: "a stale value in a cache",
     schema: `create table products (id int primary key, price int, version int);
       insert into products select generate_series(0, 24), 100, 1;`,
-    hosts: { cache: redis() },
+    hosts: { cache: redis({ persistence: "always" }) },
     async client(sim) {
       const history = sim.history();
       await sim.clients(3, () => {
@@ -96,7 +96,7 @@ export const classicBugs = {
     bug: "a lock that expires under its holder",
     schema:
       "create table stock (units int); insert into stock values (1000); create table reservations (id text primary key);",
-    hosts: { cache: redis() },
+    hosts: { cache: redis({ persistence: "always" }) },
     async client(sim) {
       const history = sim.history();
       await sim.clients(3, ({ id }) =>
@@ -111,7 +111,7 @@ export const classicBugs = {
   },
   mailer: {
     bug: "a job that is removed before it is done",
-    hosts: { cache: redis(), "mail.example.com": mailProvider },
+    hosts: { cache: redis({ persistence: "always" }), "mail.example.com": mailProvider },
     async client(sim) {
       const history = sim.history();
       await sim.clients(3, ({ id }) =>

@@ -43,7 +43,9 @@ export class Activity {
     this.attempts = 0;
   }
 
-  coverage(decisions: readonly Decision[]): Pick<Coverage, "operations" | "faultsUnderLoad" | "hasLoops"> {
+  coverage(
+    decisions: readonly Decision[],
+  ): Pick<Coverage, "operations" | "faultsInjected" | "faultsUnderLoad" | "hasLoops"> {
     const { answers, queries, operations, scriptedFaults, hasLoops } = this;
     const never = Number.POSITIVE_INFINITY;
     const from = operations.firstAt ?? Math.min(answers.firstAt ?? never, queries.firstAt ?? never);
@@ -58,6 +60,7 @@ export class Activity {
         answers.count + (this.attempts < attemptsMin ? queries.count : 0),
         operations.count,
       ),
+      faultsInjected: times.length,
       faultsUnderLoad: times.filter((at) => at >= from && at <= to).length,
       hasLoops,
     };

@@ -84,7 +84,7 @@ async function simulate(request: RunRequest, state: RunState): Promise<RunOutcom
     idle: idleReason(timeline.client),
     inconclusive: state.inconclusive,
     sometimes: [...state.sometimes],
-    warnings: timeline.warnings,
+    gaps: timeline.gaps,
     missingPaths: [...timeline.missingPaths],
     missingInCwd: timeline.missingInCwd,
     unknownNames: [...timeline.unknownNames],

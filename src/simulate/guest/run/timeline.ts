@@ -10,7 +10,6 @@ const eventsKept = 10_000;
 const lineCharsMax = 2_000;
 const missingPathsMax = 20;
 const unknownNamesMax = 20;
-const warningsMax = 10;
 
 /** The client's host name. */
 export const clientName = "client";
@@ -21,8 +20,8 @@ export class Timeline {
   readonly missingPaths: Set<string> = new Set();
   readonly missingInCwd: RunOutcome["missingInCwd"][number][] = [];
   readonly unknownNames: Set<string> = new Set();
-  /** By subject. */
-  readonly warnings: Map<string, string> = new Map();
+  /** By name. There is at most one for each routine and each host. */
+  readonly gaps: Map<string, string> = new Map();
   /** The TCP ports on which each host has ever listened. */
   readonly ports: Map<string, Set<number>> = new Map();
   readonly fixedPorts: Map<string, readonly number[]> = new Map();
@@ -79,9 +78,9 @@ export class Timeline {
     this.add({ kind: "note", at: this.now(), host, text, ...facts });
   }
 
-  /** Only the first warning about a subject is kept. */
-  warn(subject: string, text: string): void {
-    if (this.warnings.size < warningsMax && !this.warnings.has(subject)) this.warnings.set(subject, text);
+  /** Records what the run cannot test. Only the first text of a name is kept. */
+  gap(name: string, text: string): void {
+    if (!this.gaps.has(name)) this.gaps.set(name, text);
   }
 
   fault(host: string, fault: string, detail: string): void {

@@ -101,7 +101,7 @@ class PostgresHost implements Database {
     const listener = new Listener(guest, this.link, this.plan, {
       occurs: (fault, caller) => this.occurs(fault, caller),
       connects: (name) => name === (this.plan.database ?? "postgres") || this.otherDatabases.add(name),
-      uninterrupted: (caller, sql, code) => this.warnOfUninterrupted(caller, sql, code),
+      uninterrupted: (caller, sql, code) => this.reportUninterrupted(caller, sql, code),
     });
     this.listener = listener;
     listener.isStarting = true;
@@ -138,18 +138,18 @@ class PostgresHost implements Database {
     const [other] = this.otherDatabases;
     if (other === undefined || this.plan.database !== undefined) return result;
     const hint = `query("${name}") reads the database "postgres", but a program uses the database "${other}". Name one, as in query("${name}:${other}"), or pass \`database: "${other}"\` to postgres().`;
-    if ("value" in result) this.run.timeline.warn(`${name} database`, hint);
+    if ("value" in result) this.run.timeline.gap(`${name} database`, hint);
     else if (missingObject.test(result.error.code ?? ""))
       return { error: { ...result.error, message: `${result.error.message}. ${hint}` } };
     return result;
   }
 
-  private warnOfUninterrupted(caller: string, sql: string, code: string): void {
+  private reportUninterrupted(caller: string, sql: string, code: string): void {
     if (this.run.isInSetup) return;
     const line = sql.replace(/\s+/g, " ");
     const shown = line.length > statementCharsMax ? `${line.slice(0, statementCharsMax)}…` : line;
-    this.run.timeline.warn(
-      `${this.host.name} ${code}`,
+    this.run.timeline.gap(
+      code,
       `${caller} sent ${JSON.stringify(shown)} to ${this.host.name}. Other sessions do not interleave between the statements of ${code} unless one waits, so races between them are untested.`,
     );
   }

@@ -18,6 +18,7 @@ const unsupported = new RegExp(
 );
 /** Redis has allowed these in scripts since version 5. */
 const random = /^(spop|srandmember|hrandfield)$/;
+const runsScript = /^(eval|evalsha|fcall)(_ro)?$/;
 
 const watchedKeys = new WeakMap<Session, { db: Keyspace; key: Buffer }[]>();
 
@@ -58,14 +59,19 @@ export function createExecutor(
   const ownCorrections = { ...corrections, ...persistenceReports(persistence) };
   const execute = (name: string, args: readonly Buffer[], context: Context): Result | Promise<Result> => {
     const correction = ownCorrections[name];
-    const correct = (result: Result): Result =>
-      correction === undefined ? result : RedisResult.create(correction(result.value, args, context));
+    const { session } = context;
+    const { selectedDatabase } = session;
+    const correct = (result: Result): Result => {
+      // SELECT in a script lasts only until the script ends.
+      if (runsScript.test(name)) session.selectDatabase(selectedDatabase);
+      return correction === undefined ? result : RedisResult.create(correction(result.value, args, context));
+    };
     try {
       const plan = parse(name, args);
       if (/^[hsz]?scan$/.test(name)) return RedisResult.create(scan(plan, context));
       expireWatchedKeys(name, args, context);
       const result = plan.definition.execute(plan.args, context);
-      if ("frames" in result) return inRealm(realm, replyInParts)(result, context.session);
+      if ("frames" in result) return inRealm(realm, replyInParts)(result, session);
       return "then" in result ? result.then(realm.own(correct)) : correct(result);
     } catch (error) {
       if (!(error instanceof RedisCommandError)) throw error;

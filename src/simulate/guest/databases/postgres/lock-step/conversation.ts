@@ -114,20 +114,20 @@ export class Conversation {
   }
 
   /** What the current request runs without a pause, although it has several statements. */
-  findUninterrupted(): Effect | undefined {
+  findUninterrupted(): Effect[] {
     const { statement, executes } = this.request;
-    if (statement === undefined || executes !== true) return undefined;
+    if (statement === undefined || executes !== true) return [];
     const { text, commands } = statement;
-    if (exceedsPauses(commands)) return { type: "uninterrupted", code: "a long query", sql: text };
-    const codeOf = ({ routine }: Command): string | undefined => findSteps(routine, this.context.routines);
-    if (!commands.some(codeOf)) return undefined;
+    const effect = (code: string, sql: string): Effect => ({ type: "uninterrupted", code, sql });
+    const codeOf = ({ routine }: Command): string[] => findSteps(routine, this.context.routines);
     // Those commands are of the rewritten text.
-    for (const command of describeCommands(text)) {
-      const code = codeOf(command);
-      if (code !== undefined)
-        return { type: "uninterrupted", code, sql: text.slice(command.start, command.end) };
-    }
-    return undefined;
+    const written = commands.some((command) => codeOf(command).length > 0) ? describeCommands(text) : [];
+    return [
+      ...(exceedsPauses(commands) ? [effect("a long query", text)] : []),
+      ...written.flatMap((command) =>
+        codeOf(command).map((code) => effect(code, text.slice(command.start, command.end))),
+      ),
+    ];
   }
 
   /** Call it before the backend continues after a call of `quorumlog_pause`. */

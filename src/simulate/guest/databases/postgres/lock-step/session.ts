@@ -100,7 +100,7 @@ export class Session {
     if (request === "terminate") await this.terminate();
     else {
       conversation.begin(request);
-      this.warnIfUninterrupted();
+      this.reportUninterrupted();
       const isPipelined = this.address !== undefined && this.completedAt === this.context.now.monotonic;
       if (request.commits) this.wait("syncing");
       else if (request.executes && isPipelined) this.wait("pausing");
@@ -210,11 +210,11 @@ export class Session {
     return this.run(this.answering(deferredCancel === undefined ? "" : "cancel"));
   }
 
-  private warnIfUninterrupted(): void {
-    const warning = this.address === undefined ? undefined : this.conversation.findUninterrupted();
-    if (warning === undefined) return;
+  private reportUninterrupted(): void {
+    const effects = this.address === undefined ? [] : this.conversation.findUninterrupted();
+    if (effects.length === 0) return;
     if ([...this.context.sessions.values()].some((other) => other !== this && other.address !== undefined))
-      this.emit(warning);
+      for (const effect of effects) this.emit(effect);
   }
 
   /** @param hasReacted false while the backend is still in a wait that it is about to leave. */

@@ -42,7 +42,8 @@ export function describeCommands(sql: string): Command[] {
       isChained: words.slice(-2).join(" ") === "and chain",
       start: tokens[0]?.start ?? 0,
       end: tokens.at(-1)?.end ?? 0,
-      routine: role === "accesses" || words[0] === "create" ? describeRoutine(words) : undefined,
+      routine:
+        role === "accesses" || /^(create|drop trigger)\b/.test(head) ? describeRoutine(words) : undefined,
     };
   });
 }
