@@ -1,10 +1,11 @@
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { guardTerminal } from "../../prod/base/terminal.ts";
 import { dropUnset } from "../../prod/config/environment.ts";
 import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
 import { ensureFullWrites, exitOnOutputError, OutputError, outputErrorOf } from "./output-fault.ts";
 import { type CommandTable, dispatch } from "./table.ts";
 
-/** Runs a table of commands as this process: handles closed pipes and internal errors, and sets the exit code. */
+/** Runs a table of commands as this process: guards the terminal, handles closed pipes and internal errors, and sets the exit code. */
 export async function runMain(table: CommandTable): Promise<void> {
   const args = process.argv.slice(2);
   const command = table.commands.find(({ name }) => name === args[0]);
@@ -30,6 +31,7 @@ function guardOutput(isFatal: boolean): void {
     ["standard output", process.stdout],
     ["standard error", process.stderr],
   ] as const) {
+    guardTerminal(stream);
     ensureFullWrites(stream, name, isFatal);
     stream.on("error", (error: NodeJS.ErrnoException) => {
       if (!isFatal) return;

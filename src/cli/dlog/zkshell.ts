@@ -1,6 +1,7 @@
 import * as readline from "node:readline";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { unguarded } from "../../prod/base/terminal.ts";
 import { commandAccess } from "../../prod/client/command-access.ts";
 import { CommandError, commandNames, helpText, runCommand, type Shell } from "./zk-commands.ts";
 import { ZkSession } from "./zk-session.ts";
@@ -109,7 +110,7 @@ async function repl(shell: Shell): Promise<number> {
     terminal ? `[zk: ${hostsOf(shell)}(${shell.session.state}) ${history.length}] ` : "";
   const lines = readline.createInterface({
     input: process.stdin,
-    output: terminal ? process.stdout : undefined,
+    output: terminal ? unguarded(process.stdout) : undefined,
     terminal,
     completer: (line: string) => [commandNames.filter((name) => name.startsWith(line)), line],
   });

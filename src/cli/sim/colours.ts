@@ -1,6 +1,6 @@
-import pc from "picocolors";
+import { type Colours, coloursFor } from "../command/colours.ts";
 
-const wanted = process.env["FORCE_COLOR"] !== undefined || process.stdout.isTTY === true;
+const isWanted = process.env["FORCE_COLOR"] !== undefined || process.stdout.isTTY === true;
 
-/** Colours on a terminal, or if FORCE_COLOR is set. Files and pipes get plain text, even in CI. */
-export const colours: ReturnType<typeof pc.createColors> = pc.createColors(pc.isColorSupported && wanted);
+/** Colours on a terminal, or if FORCE_COLOR is set. */
+export const colours: Colours = coloursFor(process.stdout, isWanted);

@@ -1,5 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { SingleBar } from "cli-progress";
+import { unguarded } from "../../prod/base/terminal.ts";
 import { tuneGarbageCollection } from "../../prod/service/garbage-collection.ts";
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
@@ -85,7 +86,7 @@ async function progressBar(total: number): Promise<SingleBar | undefined> {
     barsize: 30,
     hideCursor: true,
     clearOnComplete: true,
-    stream: process.stderr,
+    stream: unguarded(process.stderr),
   });
   const started = performance.now();
   bar.start(total, 0, { failed: 0, rate: "-" });

@@ -1,13 +1,8 @@
-import pc from "picocolors";
 import type { Overview, ServerRow } from "../../operate/inspect/diagnose/overview.ts";
 import { bytesText, counted, listed } from "../../operate/inspect/diagnose/wording.ts";
 import type { Verdict } from "../../operate/inspect/verdict.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
-
-export type Colours = ReturnType<typeof pc.createColors>;
-
-export const coloursFor = (stream: NodeJS.WriteStream): Colours =>
-  pc.createColors(stream.isTTY === true && pc.isColorSupported);
+import type { Colours } from "../command/colours.ts";
 
 const head = ["NAME", "ADDRESS", "STATE", "VERSION", "UP", "LAG", "DISK"];
 

@@ -6,12 +6,14 @@ import { type Snapshot, serversOf } from "../../operate/inspect/snapshot.ts";
 import { collectFor, verdictOf } from "../../operate/inspect/verdict.ts";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { controlSequence } from "../../prod/base/terminal.ts";
+import { coloursFor } from "../command/colours.ts";
 import { durationMs, type Finish, runActions } from "../command/commander.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { write } from "../log/log-output.ts";
-import { coloursFor, overviewText, verdictText } from "./render.ts";
+import { overviewText, verdictText } from "./render.ts";
 import { sourcesOf, withSourceOptions } from "./sources.ts";
 
 interface Values {
@@ -99,7 +101,12 @@ async function show(collector: Collector, sources: Sources, values: Values): Pro
     const time = new Date().toISOString();
     const text = overviewText(overview, coloursFor(process.stdout));
     if (json) await write(`${JSON.stringify({ time, ...overview })}\n`);
-    else await write(watch ? `${process.stdout.isTTY ? clearScreen : ""}${time}\n${text}\n\n` : `${text}\n`);
+    else
+      await write(
+        watch
+          ? `${process.stdout.isTTY ? controlSequence(process.stdout, clearScreen) : ""}${time}\n${text}\n\n`
+          : `${text}\n`,
+      );
     if (!watch) return healthCodes[overview.health];
   }
 }

@@ -11,3 +11,8 @@ export function escapeControls(text: string): string {
     (char) => short[char] ?? `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
+
+/** Like `escapeControls`, but keeps line feeds and tabs. */
+export function escapeControlsInLines(text: string): string {
+  return text.replace(/[^\n\t]+/g, escapeControls);
+}

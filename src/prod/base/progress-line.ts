@@ -1,7 +1,9 @@
+import { controlSequence } from "./terminal.ts";
+
 /** Quick work needs no progress line, and faster updates are unreadable. */
 const terminalMs = 250;
 const logMs = 5_000;
-const eraseLine = "\r\u001b[K";
+const eraseLine = (): string => controlSequence(process.stderr, "\r\u001b[K");
 
 /** Returns the text of the line, or undefined to show nothing. It is called only when an update is due. */
 type Describe = () => string | undefined;
@@ -29,7 +31,7 @@ export class ProgressLine {
 
   stop(): void {
     clearInterval(this.timer);
-    if (this.isShown) process.stderr.write(eraseLine);
+    if (this.isShown) process.stderr.write(eraseLine());
     this.isShown = false;
   }
 
@@ -38,6 +40,6 @@ export class ProgressLine {
     const { isTTY, columns } = process.stderr;
     this.shownAt = performance.now();
     this.isShown = isTTY;
-    process.stderr.write(isTTY ? `${eraseLine}${text.slice(0, (columns || 80) - 1)}` : `${text}\n`);
+    process.stderr.write(isTTY ? `${eraseLine()}${text.slice(0, (columns || 80) - 1)}` : `${text}\n`);
   }
 }

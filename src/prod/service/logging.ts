@@ -1,5 +1,6 @@
 import { type DestinationStream, destination, type Logger, pino } from "pino";
 import type { Intake, Standing, Trace, TraceEvent } from "../../core/io/trace.ts";
+import { escapeControlsInLines } from "../base/escape-controls.ts";
 import type { LogFile } from "./log-file.ts";
 
 const transferReasons = {
@@ -23,7 +24,9 @@ const refusalKindsMax = 1_024;
 export function makeLogger(level: string, to: number | string | Pick<LogFile, "write">): Logger {
   const base = { pid: process.pid };
   const stream = typeof to === "object" ? to : destinationOf(to);
-  return pino({ level, base, timestamp: () => `,"time":"${new Date().toISOString()}"` }, stream);
+  // JSON leaves the control characters above U+007E as they are.
+  const hooks = { streamWrite: escapeControlsInLines };
+  return pino({ level, base, hooks, timestamp: () => `,"time":"${new Date().toISOString()}"` }, stream);
 }
 
 /** Lines that cannot be written are buffered up to this size, and then dropped. */

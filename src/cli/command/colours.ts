@@ -1,0 +1,18 @@
+import pc from "picocolors";
+import { controlSequence } from "../../prod/base/terminal.ts";
+
+const names = ["bold", "dim", "red", "green", "yellow", "cyan"] as const;
+
+export type Colours = { readonly [name in (typeof names)[number]]: (text: string) => string };
+
+/** @param isWanted by default only on a terminal. Files and pipes get plain text, even in CI. */
+export function coloursFor(stream: NodeJS.WriteStream, isWanted: boolean = stream.isTTY === true): Colours {
+  const colours = pc.createColors(isWanted && pc.isColorSupported);
+  const paints = names.map((name) => {
+    const [open, close] = colours[name](" ")
+      .split(" ")
+      .map((sequence) => controlSequence(stream, sequence));
+    return [name, (text: string) => `${open}${text}${close}`];
+  });
+  return Object.fromEntries(paints);
+}
