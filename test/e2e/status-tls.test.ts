@@ -57,6 +57,7 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
     serve("metadata", "zk1", {
       dataDir: file("metadata"),
       secureClientPort: metadata,
+      secureClientPortAddress: "127.0.0.1",
       "java.security.auth.login.config": file("users.jaas"),
     });
     serve("bookie", "bookie1", {

@@ -109,7 +109,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/core/queue/": ["src/core/queue/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/lock/": ["src/core/lock/", "src/core/base/", "src/core/io/"],
-  "src/core/name-server/": ["src/core/name-server/", "src/core/broker/", "src/core/base/", "src/core/io/"],
+  "src/core/name-server/": [
+    "src/core/name-server/",
+    "src/core/broker/",
+    "src/core/ledger/bookie/small-file.ts",
+    "src/core/base/",
+    "src/core/io/",
+  ],
   "src/core/metadata/": [
     "src/core/metadata/",
     "src/core/storage/format/",
@@ -169,6 +175,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     // The timeline applies these rules of the report before it truncates a text.
     "src/simulate/keys.ts",
     "src/simulate/databases/sql-text.ts",
+    "src/simulate/recording/exchange.ts",
     "src/prod/base/platform",
     "src/sim/",
     "src/core/",

@@ -55,8 +55,10 @@ export function likelyRoles(keys: readonly string[]): readonly Role[] {
   const best = roles.filter((role) => score(role) === top);
   // A broker needs a name, and without one these shared keys describe a log node.
   if (best.length === 2 && best.includes("log") && best.includes("broker")) return ["log"];
+  // Few name servers set the one key that no other role has.
   const covers = (role: Role, other: Role): boolean =>
-    role !== other && readers[other].keys.every((key) => readers[role].keys.includes(key));
+    role !== other &&
+    readers[other].keys.every((key) => key === "kvConfigPath" || readers[role].keys.includes(key));
   return best.filter((role) => !best.some((other) => covers(role, other)));
 }
 

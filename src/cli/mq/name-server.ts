@@ -32,8 +32,7 @@ export async function nameServerCommand(args: readonly string[]): Promise<number
 
 export async function runNameServer(name: string, { config, port }: NameServerArguments): Promise<number> {
   return await runService(name, () => {
-    const loaded = loadNameServerSettings(config);
-    const settings = { ...loaded, port: port ?? loaded.port };
+    const settings = loadNameServerSettings(config, process.env, port);
     const { logLevel, warnings } = settings;
     return { logLevel, warnings, create: (logger) => new NameServerProcess(settings, logger) };
   });

@@ -14,7 +14,7 @@ import { checkRegistered } from "../broker/state/invariants.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
-import { NameServerValues } from "./name-server-values.ts";
+import { NameServerValues, type ValuesLocation } from "./name-server-values.ts";
 
 const brokersMax = 10_000;
 /** Total size of all leaders' registrations, as they were sent. */
@@ -31,6 +31,12 @@ const groupIdsMax = 2_000;
 const standardJsonVersion = 401;
 /** Bits of `topicSysFlag`. */
 const topicFlags = { unit: 1, unitSubscribed: 2 } as const;
+const valueRequests: readonly number[] = [
+  requests.putValue,
+  requests.getValue,
+  requests.deleteValue,
+  requests.getValues,
+];
 
 const queueCount = integer(0, queueIdMax + 1);
 const bits = integer(-(2 ** 31), 2 ** 31 - 1);
@@ -68,6 +74,8 @@ interface Registered {
 export interface NameServerOptions {
   readonly clock: Pick<Clock, "monotonic">;
   readonly events?: Events | undefined;
+  /** Without it, the name server refuses to store key-value pairs. */
+  readonly values?: ValuesLocation | undefined;
   /** The keys and values that tools may read. */
   readonly config?: Fields | undefined;
   /** Reads our own header fields in a request for the cluster's brokers, and returns those of the response. */
@@ -79,7 +87,7 @@ export interface NameServerOptions {
 const encoder = new TextEncoder();
 
 /**
- * The name server, which gives clients the routes to brokers. It persists nothing: every broker re-registers
+ * The name server, which gives clients the routes to brokers. It persists no routes: every broker re-registers
  * periodically, and is dropped when its connection closes or it falls silent.
  */
 export class NameServer {
@@ -96,14 +104,15 @@ export class NameServer {
   private readonly incremental = new Set<string>();
   /** Groups whose routes `wipeWritePerm` has made read-only. */
   private readonly unwritable = new Set<string>();
-  private readonly values = new NameServerValues();
+  private readonly values: NameServerValues;
   private readonly clock: NameServerOptions["clock"];
   private readonly events: Events | undefined;
   private readonly config: Fields;
   private readonly extension: NameServerOptions["extension"];
   private readonly onRegistered: NameServerOptions["onRegistered"];
 
-  constructor({ clock, events, config = {}, extension, onRegistered }: NameServerOptions) {
+  constructor({ clock, events, values, config = {}, extension, onRegistered }: NameServerOptions) {
+    this.values = new NameServerValues(values);
     this.extension = extension;
     this.onRegistered = onRegistered;
     this.clock = clock;
@@ -132,7 +141,10 @@ export class NameServer {
   accept(connection: WireConnection): AcceptedEvents {
     return new RemotingConnection(connection, {
       rules: nameServerRules,
-      handle: (request, reply) => reply(this.handle(connection, request)),
+      handle: (request, reply) =>
+        valueRequests.includes(request.code)
+          ? this.values.handle(request, reply)
+          : reply(this.handle(connection, request)),
       onClosed: () => {
         for (const [address, broker] of this.brokers)
           if (broker.connection === connection) this.forget(address);
@@ -203,11 +215,6 @@ export class NameServer {
       case requests.wipeWritePermission:
       case requests.addWritePermission:
         return this.setWritable(fields["brokerName"] ?? "", code === requests.addWritePermission);
-      case requests.putValue:
-      case requests.getValue:
-      case requests.deleteValue:
-      case requests.getValues:
-        return this.values.handle(code, fields);
       case requests.getNameServerConfig:
         return configResponse(this.config);
       case requests.updateNameServerConfig:

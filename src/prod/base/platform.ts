@@ -50,11 +50,22 @@ export function nativePath(posix: string): string {
  * file systems of macOS and Windows ignore case.
  */
 export function canonicalPath(file: string): string {
-  let existing = path.resolve(file);
-  while (!fs.existsSync(existing) && path.dirname(existing) !== existing) existing = path.dirname(existing);
+  const existing = nearestExisting(file);
   const real = fs.existsSync(existing) ? fs.realpathSync(existing) : existing;
   const whole = path.join(real, path.relative(existing, file));
   return isLinux() ? whole : whole.normalize().toLowerCase();
+}
+
+/** The file itself, or else its nearest ancestor that exists. */
+function nearestExisting(file: string): string {
+  let existing = path.resolve(file);
+  while (!fs.existsSync(existing) && path.dirname(existing) !== existing) existing = path.dirname(existing);
+  return existing;
+}
+
+/** The directories that the system may empty. */
+export function temporaryDirectories(): readonly string[] {
+  return [os.tmpdir(), ...(isWindows() ? [] : ["/tmp", "/var/tmp"])];
 }
 
 /** In a properties file a backslash begins an escape. On Windows, a value such as `C:\data` is taken literally. */
@@ -172,6 +183,12 @@ export async function isLocalFileSystem(directory: string): Promise<boolean> {
   const { type } = await fs.promises.statfs(directory);
   if (isLinux()) return Object.values(localFileSystems).includes(type);
   return type === (await fs.promises.statfs("/")).type;
+}
+
+/** Whether a file, which need not exist yet, is on a file system in memory. Only Linux reports that. */
+export function isInMemory(file: string): boolean {
+  const { tmpfs, ramfs } = localFileSystems;
+  return isLinux() && [tmpfs, ramfs].includes(fs.statfsSync(nearestExisting(file)).type);
 }
 
 /** Identifies this run of the kernel, and is the same in all its containers. Empty if it is unknown. */

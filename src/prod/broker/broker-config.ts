@@ -7,6 +7,7 @@ import type { StoreLimits } from "../../core/storage/options.ts";
 import { splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
+import { checkDurability } from "../config/durability.ts";
 import { checkClientAuth } from "../config/exposure.ts";
 import { raftOnly, rocketmqBrokerKeys } from "../config/keys/rocketmq-keys.ts";
 import { type Machine, thisMachine } from "../config/machine.ts";
@@ -188,6 +189,11 @@ export function loadBrokerSettings(
     warnings: config.warnings,
   };
   if (settings.acl === undefined) checkClientAuth(config, { key: "brokerIP1", host }, tls);
+  checkDurability(
+    config,
+    { storePathRootDir: [settings.directory] },
+    listeners.map(({ host }) => host),
+  );
   refuseForeignStorageKeys(config, "a broker", [settings.directory]);
   config.check();
   return { ...settings, operation: operationOf(config, settings), vipPort: vipPortOf(config, settings) };

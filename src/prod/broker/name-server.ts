@@ -1,27 +1,31 @@
+import * as path from "node:path";
 import type { Logger } from "pino";
 import { type Fields, remotingProtocol } from "../../core/broker/protocol/remoting.ts";
 import type { Listener } from "../../core/io/network.ts";
 import type { WireConnection } from "../../core/io/wire.ts";
 import { NameServer } from "../../core/name-server/name-server.ts";
+import type { ValuesLocation } from "../../core/name-server/name-server-values.ts";
 import { joinAddress } from "../base/address.ts";
+import { posixPath } from "../base/platform.ts";
 import { promised } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { SystemClock } from "../ports/clock.ts";
+import { FileDisk } from "../ports/disk.ts";
 import { listedMax, reportField } from "../report/report.ts";
 import { Monitor } from "../service/monitor.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import { BrokerDirectory } from "./broker-directory.ts";
-import type { PortSettings } from "./port-config.ts";
+import type { NameServerSettings } from "./port-config.ts";
 import { ProxyDirectory } from "./proxy/proxy-directory.ts";
 
 const connectionsMax = 10_000;
 
 /** A name server in this process. It depends on nothing, so it is ready once it listens. */
 export class NameServerProcess {
-  private readonly settings: PortSettings;
+  private readonly settings: NameServerSettings;
   private readonly service: NameServer;
   private readonly monitor: Monitor;
   private readonly turns = new Turns();
@@ -32,8 +36,8 @@ export class NameServerProcess {
   private listener: Listener | undefined;
   private isListening = false;
 
-  constructor(settings: PortSettings, logger: Logger) {
-    const { httpHost, httpPort, tls } = settings;
+  constructor(settings: NameServerSettings, logger: Logger) {
+    const { httpHost, httpPort, tls, valuesFile } = settings;
     this.settings = settings;
     this.monitor = new Monitor({
       name: "the name server",
@@ -52,10 +56,17 @@ export class NameServerProcess {
       bindAddress: settings.host,
       listenPort: String(settings.port),
       logLevel: settings.logLevel,
+      kvConfigPath: valuesFile ?? "",
     };
+    const location = (file: string): ValuesLocation => ({
+      disk: new FileDisk("/", turns),
+      directory: posixPath(path.dirname(file)),
+      name: path.basename(file),
+    });
     this.service = new NameServer({
       clock: this.clock,
       config,
+      values: valuesFile === undefined ? undefined : location(valuesFile),
       extension: this.extension.bind(this),
       onRegistered: (fields) => this.brokers.note(fields),
     });
@@ -100,7 +111,7 @@ export class NameServerProcess {
   }
 
   async stop(): Promise<void> {
-    // It owns nothing and responds synchronously, so it has no steps of its own.
+    // It replaces its one file atomically, so it has no steps of its own.
     await this.monitor.drain(this.clock, {});
     this.listener?.close();
     this.monitor.close();

@@ -1,9 +1,13 @@
+import * as os from "node:os";
+import * as path from "node:path";
+import { isLoopback } from "../base/address.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
+import { checkDurability, whyTemporary } from "../config/durability.ts";
 import type { Environment } from "../config/environment.ts";
 import { checkClientAuth } from "../config/exposure.ts";
 import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
 import type { ReaderOf } from "../config/reader.ts";
-import { hostName, type Rule, serverList, type ValuesOf, wholeNumber } from "../config/rules.ts";
+import { apachePath, hostName, type Rule, serverList, type ValuesOf, wholeNumber } from "../config/rules.ts";
 import {
   holdRules,
   httpRules,
@@ -25,6 +29,11 @@ export interface PortSettings extends ServiceSettings {
   readonly warnings: readonly string[];
 }
 
+export interface NameServerSettings extends PortSettings {
+  /** The absolute path of the file for key-value pairs. Undefined if there is no durable default. */
+  readonly valuesFile?: string | undefined;
+}
+
 export interface GrpcProxySettings extends PortSettings {
   readonly nameServers: readonly string[];
   /** `maxMessageSize`. */
@@ -41,7 +50,11 @@ const portRules = {
   ...holdRules,
   ...httpRules,
 };
-const nameServerRules = { listenPort: wholeNumber(1, 65_535, 9_876), ...portRules };
+const nameServerRules = {
+  listenPort: wholeNumber(1, 65_535, 9_876),
+  kvConfigPath: apachePath("a file"),
+  ...portRules,
+};
 const grpcProxyRules = {
   grpcServerPort: wholeNumber(1, 65_535, 8_081),
   listenPort: wholeNumber(1, 65_535, 8_081),
@@ -77,16 +90,34 @@ function listening(config: ReaderOf<ValuesOf<typeof portRules>>): Omit<PortSetti
   return { ...serviceSettingsOf(config), host, tls, warnings: config.warnings };
 }
 
-/** @throws LogError bad-configuration, with one line per problem. */
+/** @param givenPort overrides the file. @throws LogError bad-configuration, with one line per problem. */
 export function loadNameServerSettings(
   file: string | undefined,
   environment: Environment = process.env,
-): PortSettings {
+  givenPort?: number,
+): NameServerSettings {
   const config = readApacheConfig(file, nameServerRules, rocketmqNameServerKeys, environment);
-  const settings = { ...listening(config), port: config.get("listenPort") };
+  const settings = {
+    ...listening(config),
+    port: config.get("listenPort"),
+    ...(givenPort && { port: givenPort }),
+  };
+  const named = config.get("kvConfigPath");
+  if (named !== "") checkDurability(config, { kvConfigPath: [named] }, [settings.host]);
   refuseForeignStorageKeys(config, "a name server");
   config.check();
-  return settings;
+  return { ...settings, valuesFile: named === "" ? defaultValuesFile(settings) : path.resolve(named) };
+}
+
+/** Few name servers store values, so one without a durable home directory still starts. */
+function defaultValuesFile({ host, port }: PortSettings): string | undefined {
+  try {
+    const file = path.resolve(os.homedir(), "quorumlog", `name-server-${port}`, "kvConfig.json");
+    return isLoopback(host) || whyTemporary(file) === undefined ? file : undefined;
+  } catch {
+    // A container's user may have no home directory.
+    return undefined;
+  }
 }
 
 /** @param file properties, or RocketMQ's `rmq-proxy.json`. @throws LogError bad-configuration. */

@@ -5,6 +5,7 @@ import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
 import { joinAddress } from "../base/address.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
+import { checkDurability } from "../config/durability.ts";
 import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
 import { type Machine, thisMachine } from "../config/machine.ts";
 import type { ConfigReader } from "../config/reader.ts";
@@ -166,11 +167,11 @@ export function loadBookieSettings(
     compatibleWith: config.get("compatibleWith") || undefined,
     warnings: config.warnings,
   };
-  refuseForeignStorageKeys(config, "a bookie", [
-    settings.journalDirectory,
-    settings.ledgerDirectory,
-    ...settings.extraLedgerDirectories,
-  ]);
+  const journalKey = config.has("journalDirectories") ? "journalDirectories" : "journalDirectory";
+  const { journalDirectory } = settings;
+  const ledgerDirectories = [settings.ledgerDirectory, ...settings.extraLedgerDirectories];
+  checkDurability(config, { [journalKey]: [journalDirectory], ledgerDirectories }, [host, advertised]);
+  refuseForeignStorageKeys(config, "a bookie", [journalDirectory, ...ledgerDirectories]);
   config.check();
   return settings;
 }

@@ -128,8 +128,14 @@ export async function startBrokers(
   { nameServer, members, proxy }: BrokerPorts,
 ): Promise<void> {
   const namesrvAddr = local(nameServer);
+  const kvConfigPath = path.join(directory, "name-server", "kvConfig.json");
   await start([
-    { role: "name-server", name: "name-server", port: nameServer, settings: { listenPort: nameServer } },
+    {
+      role: "name-server",
+      name: "name-server",
+      port: nameServer,
+      settings: { listenPort: nameServer, kvConfigPath },
+    },
   ]);
   const servers = members.map(([port], n): LocalServer => {
     const name = `broker-n${n}`;

@@ -14,6 +14,7 @@ import { parsePeers } from "../base/peer-list.ts";
 import { whyUnreadable } from "../base/read-file.ts";
 import { didYouMean } from "../base/suggest.ts";
 import { type ConfigFile, readConfigFile } from "../config/config-file.ts";
+import { checkDurability } from "../config/durability.ts";
 import { type Environment, variablesOf } from "../config/environment.ts";
 import { checkClientAuth } from "../config/exposure.ts";
 import { misspeltVariables } from "../config/key-table.ts";
@@ -190,6 +191,8 @@ function assemble(config: Config): ServerConfig {
     listeners: [listener, { key: "httpHost", host: httpHost }],
   });
   checkClientAuth(config, listener, tls);
+  const dataDirectory = config.get("storePathRootDir") || `data/${self}`;
+  checkDurability(config, { storePathRootDir: [dataDirectory] }, [listenHost, address.host]);
   const limits = checkedLimits(config);
   return {
     node: {
@@ -211,7 +214,7 @@ function assemble(config: Config): ServerConfig {
       limits,
     },
     tls,
-    dataDirectory: config.get("storePathRootDir") || `data/${self}`,
+    dataDirectory,
     httpHost,
     httpPort,
     logLevel: config.get("logLevel"),

@@ -6,9 +6,10 @@ import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts
 import { fourLetterWords } from "../../core/metadata/codes.ts";
 import { defaultMetadataLimits, requestBytesCeiling } from "../../core/metadata/limits.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
-import { joinAddress } from "../base/address.ts";
+import { joinAddress, splitAddress } from "../base/address.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
+import { checkDurability } from "../config/durability.ts";
 import type { Environment } from "../config/environment.ts";
 import { checkExposure } from "../config/exposure.ts";
 import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
@@ -166,6 +167,10 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     isStandalone: servers.length <= 1 && config.get("standaloneEnabled"),
     warnings: config.warnings,
   };
+  checkDurability(config, { dataDir: [dataDir], dataLogDir: [config.get("dataLogDir")] }, [
+    ...loaded.listeners.map(({ address }) => splitAddress(address).host),
+    ...servers.map(({ host }) => host),
+  ]);
   refuseForeignStorageKeys(config, "a metadata server", [loaded.dataDir, loaded.dataLogDir]);
   config.check();
   return loaded;

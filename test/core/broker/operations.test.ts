@@ -184,15 +184,6 @@ describe("a name server", () => {
     };
     expect([codeAfter(119), codeAfter(2)]).to.deep.equal([0, 17]);
   });
-
-  it("stores values up to a limit", () => {
-    const { ask } = start();
-    const put = (key: number): number =>
-      ask(requests.putValue, { namespace: "n", key: String(key), value: "x".repeat(32_000) }).code;
-    expect(Array.from({ length: 66 }, (_, key) => put(key)).indexOf(1)).to.equal(65);
-    ask(requests.deleteValue, { namespace: "n", key: "0" });
-    expect([put(65), ask(requests.getValue, { namespace: "n", key: "0" }).code]).to.deep.equal([0, 22]);
-  });
 });
 
 describe("a broker under Apache's tools", () => {

@@ -32,7 +32,7 @@ function configurations(host: number): Record<string, readonly string[]> {
   const cluster = ["zkLoginFile=certs/login.jaas", "zkEnableSecurity=true"];
   return {
     [`zk${host}`]: [
-      `dataDir=/tmp/data/zk${host}`,
+      `dataDir=data/zk${host}`,
       ...hosts.map((one) => `server.${one}=${ip(one)}:2888:3888`),
       "secureClientPort=2281",
       "java.security.auth.login.config=certs/users.jaas",
@@ -41,8 +41,8 @@ function configurations(host: number): Record<string, readonly string[]> {
     [`bookie${host}`]: [
       `zkServers=${servers}`,
       `advertisedAddress=${ip(host)}`,
-      `journalDirectory=/tmp/data/bookie${host}/journal`,
-      `ledgerDirectories=/tmp/data/bookie${host}/ledgers`,
+      `journalDirectory=data/bookie${host}/journal`,
+      `ledgerDirectories=data/bookie${host}/ledgers`,
       ...tls(`bookie${host}`),
       ...cluster,
     ],
@@ -75,7 +75,7 @@ describe("e2e: the cluster guide's stack on three hosts, with TLS and ACLs", fun
     for (const host of hosts) {
       for (const [name, lines] of Object.entries(configurations(host)))
         await shell.pipe(`cat > ${name}.conf`, lines);
-      await type(`mkdir /tmp/data/zk${host} && echo ${host} > /tmp/data/zk${host}/myid`);
+      await type(`mkdir -p data/zk${host} && echo ${host} > data/zk${host}/myid`);
       await serve(host, "metadata", `zk${host}`);
     }
     for (const line of advice.match(/export .*/g) ?? []) await type(line);

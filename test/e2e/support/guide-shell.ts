@@ -5,7 +5,7 @@ import type { Readable, Writable } from "node:stream";
 import { required } from "#core/base/assert";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { temporaryPath } from "../../support/temporary-directory.ts";
+import { durablePath } from "../../support/temporary-directory.ts";
 
 const commandMsMax = 60_000;
 const service = "./distributedlog-service";
@@ -18,7 +18,7 @@ const endMark = "\u0001end";
  * and `distributedlog-service` is this project. Its processes are killed when it exits.
  */
 export class GuideShell {
-  readonly home: string = temporaryPath("guide");
+  readonly home: string = durablePath("guide");
   private shell: ChildProcessByStdio<Writable, Readable, null> | undefined;
   private said = "";
   private typed = 0;

@@ -24,7 +24,9 @@ describe("the configuration of a broker", () => {
 
   it("accepts the guide's file, and names its one key that has no effect", () => {
     const { warnings, peers, commitLog, port, cluster } = load(...guide);
-    expect(warnings).to.deep.equal(["these keys have no effect here: sendMessageThreadPoolNums"]);
+    expect(warnings.filter((text) => !text.includes("temporary directory"))).to.deep.equal([
+      "these keys have no effect here: sendMessageThreadPoolNums",
+    ]);
     expect([peers.length, commitLog, port, cluster]).to.deep.equal([
       3,
       "/tmp/rmqstore/node00/commitlog",
@@ -62,7 +64,14 @@ describe("the configuration of a broker", () => {
     expect(() => load(...guide, "brokerIP1=10.0.0.1")).to.throw(
       /^brokerIP1 is .*Refusing to listen on 10\.0\.0\.1 /,
     );
-    const { warnings } = load(...guide, beyond, "brokerIP1=10.0.0.1", "allowInsecure=true");
+    const { warnings } = load(
+      ...guide,
+      beyond,
+      "brokerIP1=10.0.0.1",
+      "allowInsecure=true",
+      "storePathRootDir=/store",
+      "storePathCommitLog=",
+    );
     expect(warnings.filter((one) => one.includes("without encryption"))).to.have.length(2);
   });
 });

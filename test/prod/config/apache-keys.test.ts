@@ -1,4 +1,4 @@
-import { normalize } from "node:path";
+import { normalize, resolve } from "node:path";
 import { expect } from "chai";
 import { brokerSettingKeys } from "#prod/broker/broker-config";
 import { grpcProxyKeys, nameServerKeys } from "#prod/broker/port-config";
@@ -259,10 +259,11 @@ const servers: { readonly [server in Server]: Expected } = {
       ...http,
       "listenPort=4000": { port: 4_000 },
       "bindAddress=127.0.0.2": { host: "127.0.0.2" },
+      "kvConfigPath=/a/kv.json": { valuesFile: resolve("/a/kv.json") },
       ...tls,
     },
     unsafe: "enableControllerInNamesrv=true tls.server.mode=enforcing enableAllTopicList=false",
-    stock: "listenPort=9876 kvConfigPath=/a serverWorkerThreads=8",
+    stock: "listenPort=9876 configStorePath=/a serverWorkerThreads=8",
   },
   endpoint: {
     honoured: grpcProxyKeys,

@@ -8,7 +8,7 @@ import { type ConfigSources, loadConfig, type ServerConfig } from "#prod/log/con
 import { configKeys } from "#prod/log/config-keys";
 import { needsUnix } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { durableDirectory } from "../../support/temporary-directory.ts";
 
 const good = { dLegerSelfId: "n1" };
 
@@ -29,7 +29,11 @@ function problems(parts: Partial<ConfigSources>): string[] {
 }
 
 describe("configuration", () => {
-  const directory = temporaryDirectory("config");
+  const directory = durableDirectory("config");
+  // The default data directory is below the working directory, and the checkout may be a temporary one.
+  const cwd = process.cwd();
+  beforeEach(() => process.chdir(directory));
+  afterEach(() => process.chdir(cwd));
 
   const file = (text: string | Uint8Array): string => {
     const name = path.join(directory, "node.conf");

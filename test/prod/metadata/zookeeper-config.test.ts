@@ -3,10 +3,10 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { loadZookeeperConfig, type ZookeeperConfig } from "#prod/metadata/zookeeper-config";
 import { projectRoot } from "../../support/sources.ts";
-import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { durableDirectory } from "../../support/temporary-directory.ts";
 
 describe("ZooKeeper's configuration", () => {
-  const directory = temporaryDirectory("zoo");
+  const directory = durableDirectory("zoo");
 
   function load(lines: readonly string[], myid?: string, environment = {}): ZookeeperConfig {
     const data = path.join(directory, "data");
@@ -135,7 +135,7 @@ describe("ZooKeeper's configuration", () => {
     const config = loadZookeeperConfig(template);
     expect(config.dataDir).to.equal("/tmp/data/zookeeper");
     expect(config.dataLogDir).to.equal("/tmp/data/zookeeper/txlog");
-    expect(config.warnings).to.deep.equal([]);
+    expect(config.warnings.filter((text) => !text.includes("temporary directory"))).to.deep.equal([]);
   });
 });
 

@@ -1,5 +1,4 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { pino } from "pino";
@@ -17,13 +16,14 @@ import { MetadataNode } from "#prod/metadata/metadata-node";
 import { loadZookeeperConfig } from "#prod/metadata/zookeeper-config";
 import { eventually } from "../../e2e/support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { durablePath } from "../../support/temporary-directory.ts";
 import { Authority } from "../support/authority.ts";
 
 const silent = pino({ level: "silent" });
 
 describe("a server whose dependency misbehaves", function () {
   this.timeout(60_000);
-  const work = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-readiness-"));
+  const work = fs.mkdtempSync(durablePath("readiness"));
   const running: { stop(): Promise<void> }[] = [];
   afterEach(async () => {
     for (const server of running.splice(0).reverse()) await server.stop();

@@ -1,5 +1,4 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { LogError } from "#core/base/errors";
 import { exitCodeOf } from "#prod/base/exit-codes";
@@ -10,12 +9,13 @@ import type { Machine } from "#prod/config/machine";
 import { loadBookieSettings } from "#prod/ledger/bookie-config";
 import { loadZookeeperConfig } from "#prod/metadata/zookeeper-config";
 import { loadProxySettings } from "#prod/stream/proxy-config";
+import { durablePath } from "../../support/temporary-directory.ts";
 
 export type Server = "metadata" | "bookie" | "proxy" | "broker" | "nameServer" | "endpoint";
 
 /** Loads configuration files on a machine whose home and /tmp are below a directory of the test's. */
 export class ConfigBench {
-  readonly root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-keys-"));
+  readonly root = fs.mkdtempSync(durablePath("keys"));
   readonly file = path.join(this.root, "server.conf");
   readonly home = path.join(this.root, "home");
   readonly temporary = path.join(this.root, "tmp");

@@ -208,7 +208,7 @@ export const rocketmqNameServerKeys: KeyTable = {
       controllerDLegerGroup controllerDLegerPeers controllerDLegerSelfId
       controllerRequestThreadPoolQueueCapacity controllerStorePath controllerThreadPoolNums controllerType
       defaultThreadPoolNums defaultThreadPoolQueueCapacity deleteTopicWithBrokerRegistration
-      electMasterMaxRetryCount enableElectUncleanMaster isProcessReadEvent jRaft* jraftConfig kvConfigPath
+      electMasterMaxRetryCount enableElectUncleanMaster isProcessReadEvent jRaft* jraftConfig
       mappedFileSize needWaitForService notifyBrokerRoleChanged notifyMinBrokerIdChanged productEnvName
       returnOrderTopicConfigToBroker scanInactiveMasterInterval scanNotActiveBrokerInterval
       supportActingMaster unRegisterBrokerQueueCapacity waitSecondsForService
