@@ -121,8 +121,10 @@ services:
     <<: *server
     command:
       - |
-        printf '%s\n' bindAddress=0.0.0.0 httpHost=0.0.0.0 httpPort=9000 allowInsecure=true > /tmp/name-server.conf
+        printf '%s\n' bindAddress=0.0.0.0 httpHost=0.0.0.0 httpPort=9000 allowInsecure=true \
+          kvConfigPath=/var/lib/quorumlog/name-server/kvConfig.json > /tmp/name-server.conf
         exec quorumlog serve name-server --config /tmp/name-server.conf --port 9876
+    volumes: ["name-server:/var/lib/quorumlog"]
 
   broker-proxy:
     <<: *server
@@ -167,4 +169,5 @@ volumes:
   broker0:
   broker1:
   broker2:
+  name-server:
   prometheus:

@@ -57,6 +57,7 @@ spec:
               bindAddress=0.0.0.0
               httpHost=0.0.0.0
               httpPort=9000
+              kvConfigPath=/var/lib/quorumlog/name-server/kvConfig.json
               tlsCa=/etc/quorumlog/ca.pem
               tlsCert=/etc/quorumlog/ns$POD_INDEX.pem
               tlsKey=/etc/quorumlog/ns$POD_INDEX-key.pem
@@ -79,10 +80,18 @@ spec:
           resources:
             requests: { memory: 128Mi }
           volumeMounts:
+            - { name: data, mountPath: /var/lib/quorumlog }
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
           secret: { secretName: quorumlog-brokers, defaultMode: 288 }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 1Gi }
 ---
 apiVersion: v1
 kind: Service
