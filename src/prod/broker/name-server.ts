@@ -6,7 +6,6 @@ import type { WireConnection } from "../../core/io/wire.ts";
 import { NameServer } from "../../core/name-server/name-server.ts";
 import type { ValuesLocation } from "../../core/name-server/name-server-values.ts";
 import { joinAddress } from "../base/address.ts";
-import { posixPath } from "../base/platform.ts";
 import { promised } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
@@ -59,8 +58,8 @@ export class NameServerProcess {
       kvConfigPath: valuesFile ?? "",
     };
     const location = (file: string): ValuesLocation => ({
-      disk: new FileDisk("/", turns),
-      directory: posixPath(path.dirname(file)),
+      disk: new FileDisk(path.resolve(file, "../.."), turns),
+      directory: path.basename(path.dirname(file)),
       name: path.basename(file),
     });
     this.service = new NameServer({

@@ -103,10 +103,20 @@ export function loadNameServerSettings(
     ...(givenPort && { port: givenPort }),
   };
   const named = config.get("kvConfigPath");
-  if (named !== "") checkDurability(config, { kvConfigPath: [named] }, [settings.host]);
+  if (named !== "" && !isUsableFile(path.resolve(named)))
+    config.wrong(
+      "kvConfigPath",
+      "a file in a directory other than the root, without backslashes in their names",
+    );
+  else if (named !== "") checkDurability(config, { kvConfigPath: [named] }, [settings.host]);
   refuseForeignStorageKeys(config, "a name server");
   config.check();
   return { ...settings, valuesFile: named === "" ? defaultValuesFile(settings) : path.resolve(named) };
+}
+
+/** Its directory holds a lock during each write. */
+function isUsableFile(file: string): boolean {
+  return [path.dirname(file), file].every((one) => /^[^\\]+$/.test(path.basename(one)));
 }
 
 /** Few name servers store values, so one without a durable home directory still starts. */

@@ -3,6 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { checkConfig } from "#cli/config/check";
+import { loadNameServerSettings } from "#prod/broker/port-config";
 import { needsLinux, needsUnix } from "../../support/skip.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
@@ -41,7 +42,7 @@ describe("data in a temporary directory", () => {
         [],
         1,
       ]);
-      const { errors, warnings } = check(server, "192.0.2.1", `${durable}-too`);
+      const { errors, warnings } = check(server, "192.0.2.1", `${durable}/other`);
       expect([errors, warnings.filter((text) => text.includes("temporary"))]).to.deep.equal([[], []]);
     });
 
@@ -51,6 +52,24 @@ describe("data in a temporary directory", () => {
     fs.symlinkSync("/", path.join(directory, "root"));
     const paths = ["/tmp", "/var/tmp/a", "/usr/../tmp/a", "/tmp-data/a", `${directory}/root${durable}`];
     expect(paths.map(isValid)).to.deep.equal([false, false, false, true, true]);
+  });
+
+  it("is not what a name server uses by default beyond loopback", () => {
+    const file = path.join(directory, "names.conf");
+    fs.writeFileSync(file, "bindAddress=192.0.2.1\nallowInsecure=true");
+    const before = { ...process.env };
+    const defaultWith = (home: string) => {
+      Object.assign(process.env, { HOME: home, USERPROFILE: home });
+      return loadNameServerSettings(file, {}, 9_000).valuesFile;
+    };
+    try {
+      expect(defaultWith(durable)).to.equal(path.join(durable, "quorumlog/name-server-9000/kvConfig.json"));
+      expect(defaultWith(directory)).to.equal(undefined);
+    } finally {
+      for (const name of ["HOME", "USERPROFILE"])
+        if (name in before) process.env[name] = before[name];
+        else delete process.env[name];
+    }
   });
 
   it("includes a file system in memory", function () {
