@@ -42,6 +42,8 @@ export interface Config extends Launch {
   readonly accept: readonly string[];
   /** Whether the user has picked one of the test's seeds, which need not reach every `sometimes`. */
   readonly isExcerpt?: boolean;
+  /** The keys of `faults` that must occur in some seed. Default: all but those of a preset. */
+  readonly requiredFaults?: readonly string[];
   readonly keepsRegressions: boolean;
   readonly checkDeterminism: boolean;
   /** 0 disables the watchdog. */

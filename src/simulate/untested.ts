@@ -51,6 +51,7 @@ export function unawaitedHostHint(plan: Plan, outcome: RunOutcome): string | und
 /** Collects the passing runs of a sweep. */
 export class Untested {
   private readonly plan: Plan;
+  private readonly requiredFaults: readonly string[] | undefined;
   private readonly injected = new Set<string>();
   private readonly diskUsers = new Set<string>();
   /** That of the lowest seed, so that it does not depend on the order in which runs end. */
@@ -62,7 +63,8 @@ export class Untested {
   private seedsWithoutFaults = 0;
   private hadFaults = false;
 
-  constructor(plan: Plan) {
+  constructor(plan: Plan, requiredFaults?: readonly string[]) {
+    this.requiredFaults = requiredFaults;
     this.plan = plan;
     for (const { name, files } of plan.hosts) if (Object.keys(files).length > 0) this.diskUsers.add(name);
   }
@@ -119,7 +121,9 @@ export class Untested {
         (database === undefined ? this.diskUsers.has(name) : databaseDiskFaults[database.kind] === option);
       if (diskFaults.includes(option) && plan.metadata === 0 && !plan.hosts.some(isAffected))
         return `faults.${option} cannot apply, because none of its hosts keeps data in files. Remove it; to fail a database, use crashNode or powerLoss.`;
-      if (plan.presetFaults?.includes(option) || kinds.some((kind) => this.injected.has(kind))) return [];
+      const isRequired =
+        this.requiredFaults?.includes(option) ?? plan.presetFaults?.includes(option) !== true;
+      if (!isRequired || kinds.some((kind) => this.injected.has(kind))) return [];
       if (option === "duplicateRequest")
         return "faults.duplicateRequest never occurred. It repeats only `history.add`, and the writes of a history with `attempts`.";
       const name = option.includes(".") ? `faults["${option}"]` : `faults.${option}`;

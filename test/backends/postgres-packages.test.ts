@@ -18,8 +18,12 @@ const twoInstances = (program, schema?) => ({
 });
 
 const queues = {
-  "pg-boss": { unfinished: "select from pgboss.job where name = 'serial' and state < 'completed'" },
+  "pg-boss": {
+    accept: ["a DO block", "create_queue()", "job_table_run()"],
+    unfinished: "select from pgboss.job where name = 'serial' and state < 'completed'",
+  },
   "Graphile Worker": {
+    accept: ["add_job()", "add_jobs()", "jobs__decrease_job_queue_count()"],
     unfinished: "select from graphile_worker.jobs",
     // By design, it keeps an interrupted job locked for four hours. Its manual gives this remedy.
     unlock: `select graphile_worker.force_unlock_workers(array_agg(locked_by)) from graphile_worker.jobs
@@ -28,13 +32,14 @@ const queues = {
 };
 
 describe("packages that promise safety on PostgreSQL", () => {
-  for (const [PACKAGE, data] of Object.entries(queues)) {
+  for (const [PACKAGE, { accept, ...data }] of Object.entries(queues)) {
     it(`${PACKAGE} runs every acknowledged job, one at a time`, () =>
       simulate({
         ...common,
         hosts: twoInstances({ entry: "postgres/queue-worker.js", env: { PACKAGE } }),
         faults,
         data,
+        accept,
         seconds: 5,
         async client(sim) {
           const acknowledged = [];
@@ -74,6 +79,8 @@ describe("packages that promise safety on PostgreSQL", () => {
       ),
       faults: { ...faults, crashNode: "700ms", partition: "2s" },
       seconds: 3,
+      // The faults are meant for the migrations, which precede the client's first answer.
+      strict: false,
       client: (sim) =>
         Promise.all(["a", "b"].map((host) => sim.retry((signal) => fetch(`http://${host}/`, { signal })))),
       async check(_, { query }) {

@@ -44,6 +44,8 @@ describe("common backends in a simulation", () => {
         check: (answer) => void expect(answer).to.match(data.expect),
         seconds: 3,
         seeds: 1,
+        // Some stacks take longer to start than the faults last.
+        strict: false,
         checkDeterminism: true,
         shrink: false,
         regressions: false,

@@ -21,6 +21,7 @@ async function writeAndCheck(sim) {
 
 const keepReading = (sim) => sim.clients(2, () => sim.retry((signal) => fetch("http://app/", { signal })));
 const files = {
+  "polling.cjs": 'setInterval(() => fetch("http://app/").catch(() => {}), 50);',
   "forgetful.cjs": forgetful,
   "worker.cjs": "setInterval(() => {}, 1000);",
   "fragile.cjs": `
@@ -120,6 +121,17 @@ describe("a simulation that tests next to nothing @slow", () => {
     expect(calm.runs[0].faultsInjected).to.equal(0);
     const faulty = await run({ ...options, faults: { crashNode: "1s" } });
     expect(faulty.report).to.match(/faults? fell during the workload$/);
+  });
+
+  it("takes the requests of a worker for the workload if the client sends none", async () => {
+    const options = (entry: string) => ({
+      hosts: { app: "forgetful.cjs", worker: entry },
+      faults: { crashNode: "500ms" },
+      seconds: 3,
+      client: (sim) => sim.sleep(3_000),
+    });
+    expect((await run(options("polling.cjs"))).runs[0].faultsUnderLoad).to.be.above(0);
+    expect((await failing(options("forgetful.cjs"))).kind).to.equal("idle");
   });
 
   it("names a host that keeps exiting, unless it recovers", async () => {

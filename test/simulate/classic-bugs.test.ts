@@ -17,7 +17,7 @@ describe("the preset of faults", function () {
       expect(error.kind, error.message).to.be.oneOf(["assertion", "history"]);
       await simulate({
         ...classicBug(name, true),
-        ...(isFull ? { seeds: 50 } : { seed: error.seed }),
+        ...(isFull ? { seeds: 50 } : { seed: error.seed, strict: false }),
       });
     });
 });

@@ -24,7 +24,10 @@ describe("packages from npm", () => {
 
   for (const [name, options] of Object.entries(packages))
     it(`runs ${name} under faults`, async () => {
-      const { runs } = await simulate({ ...options, ...(isFull ? { seeds: 5 } : { seed: 2 }) });
+      const { runs } = await simulate({
+        ...options,
+        ...(isFull ? { seeds: 5 } : { seed: 2, strict: false }),
+      });
       for (const { value } of runs) expect(value.acknowledged).to.be.above(0);
       hashes[name] = runs.find(({ seed }) => seed === 2).traceHash;
     });

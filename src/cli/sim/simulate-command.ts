@@ -21,6 +21,7 @@ import { stepsOf } from "../../simulate/steps.ts";
 import type { FailureKind } from "../../simulate/trial.ts";
 import { fieldsOf, OptionError } from "../../simulate/values.ts";
 import type { Interrupt } from "../command/interrupt.ts";
+import { prodScenarios } from "./prod-scenarios.ts";
 import { parseRunArguments, type RawSimOptions, splitOverrides } from "./sim-args.ts";
 import { type CommandVerdict, verdictExitCodes, verdictText } from "./sim-report.ts";
 import { moduleOf } from "./simulation.ts";
@@ -130,6 +131,8 @@ async function configure(
       `--scenario ${scenario}${override.length > 0 ? " with --override" : ""}: ${error.message}`,
     );
   }
+  // One seed need not have every fault of the module, and the built-in scenarios have rare ones.
+  const mayMissFaults = raw.seed !== undefined || prodScenarios.some(({ name }) => name === scenario);
   const shrinks = shrink ?? (raw.shrinkRuns !== undefined || (config.shrinkRuns > 0 && replay === undefined));
   const budget = raw.shrinkRuns === undefined ? config.shrinkRuns || args.shrinkRuns : args.shrinkRuns;
   config = {
@@ -140,6 +143,7 @@ async function configure(
       isPinned: true,
       isExcerpt: raw.seed !== undefined,
     }),
+    ...(mayMissFaults && { requiredFaults: overrides.map(([name = ""]) => name) }),
     ...(raw.jobs !== undefined && { jobs: args.jobs }),
     plan: { ...config.plan, duration: args.plan.duration ?? config.plan.duration },
     isStrict: raw.strict ?? config.isStrict,

@@ -8,7 +8,7 @@ const shrink = isFull ? 30 : 4;
 
 // A change to the simulator may move the bug to another seed. That only costs the time of the search.
 async function search() {
-  if (!isFull) await simulate({ ...options, shrink, seed: likelySeed });
+  if (!isFull) await simulate({ ...options, shrink, seed: likelySeed, strict: false });
   return simulate({ ...options, shrink, seeds });
 }
 

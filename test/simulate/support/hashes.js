@@ -4,5 +4,5 @@ import { packages } from "./simulations.js";
 
 const hashes = {};
 for (const name of process.argv.slice(2))
-  hashes[name] = (await simulate({ ...packages[name], seed: 2 })).runs[0].traceHash;
+  hashes[name] = (await simulate({ ...packages[name], seed: 2, strict: false })).runs[0].traceHash;
 console.log(JSON.stringify(hashes));

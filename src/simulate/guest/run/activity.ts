@@ -30,6 +30,8 @@ export class Activity {
   attempts = 0;
   /** Operations of histories. */
   readonly operations: Successes = new Successes();
+  /** The answers and statements of hosts. They are the workload if the client sends nothing, as with workers. */
+  readonly ofHosts: Successes = new Successes();
   /** When the client has injected a fault itself. */
   readonly scriptedFaults: Micros[] = [];
   private hasLoops = false;
@@ -48,9 +50,10 @@ export class Activity {
   ): Pick<Coverage, "operations" | "faultsInjected" | "faultsUnderLoad" | "hasLoops"> {
     const { answers, queries, operations, scriptedFaults, hasLoops } = this;
     const never = Number.POSITIVE_INFINITY;
-    const from = operations.firstAt ?? Math.min(answers.firstAt ?? never, queries.firstAt ?? never);
+    const work = this.attempts === 0 && !hasLoops ? this.ofHosts : answers;
+    const from = operations.firstAt ?? Math.min(work.firstAt ?? never, queries.firstAt ?? never);
     // Loops send until the faults end, also if a fault lets nothing succeed any more.
-    const to = hasLoops ? never : Math.max(answers.lastAt, queries.lastAt, operations.lastAt);
+    const to = hasLoops ? never : Math.max(work.lastAt, queries.lastAt, operations.lastAt);
     const injected = decisions.filter(
       (decision) => !notFaults.includes(decision.kind) && decision.value !== "",
     );

@@ -102,6 +102,7 @@ export class Timeline {
 
   /** The caller completes the statement in place. @param values those that it may not show in full. */
   statement(statement: Statement, values: readonly Value[]): void {
+    if (statement.host !== clientName) this.activity.ofHosts.add(this.now());
     this.untruncated.add(statement, values);
     this.addApart(this.statements, statement);
   }
@@ -146,7 +147,10 @@ export class Timeline {
   /** A host received an answer on a connection that it opened. @param status undefined unless it is HTTP/1. */
   answered(host: string, status: number | undefined): void {
     if (status !== undefined) this.requests += 1;
-    if (host !== clientName) return;
+    if (host !== clientName) {
+      if (status === undefined || status < 400) this.activity.ofHosts.add(this.now());
+      return;
+    }
     this.client.answers += 1;
     this.activity.attempts += 1;
     if (status !== undefined && status >= 400) return;
