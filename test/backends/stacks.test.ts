@@ -44,7 +44,7 @@ describe("common backends in a simulation", () => {
         check: (answer) => void expect(answer).to.match(data.expect),
         seconds: 3,
         seeds: 1,
-        // Some stacks take longer to start than the faults last.
+        // One short seed need not have each fault.
         strict: false,
         checkDeterminism: true,
         shrink: false,
