@@ -1,5 +1,7 @@
 import type { Task } from "../../core/base/task.ts";
 import { compareDlsn, type Dlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
+import { recordsDeleted } from "../../core/stream/fault.ts";
+import { oldestPosition } from "../../core/stream/segment.ts";
 import {
   countRecords,
   type ScanFrom,
@@ -92,7 +94,10 @@ async function dump(args: DashArguments): Promise<boolean> {
       return count < limit;
     }
     const { all } = await run(ports.store.read(name));
-    if (limit > 0) await run(scanStream(ports, all, from, show));
+    const oldest = oldestPosition(all);
+    if (args.options.has("n") && "dlsn" in from && compareDlsn(from.dlsn, oldest) < 0)
+      throw recordsDeleted(name, from.dlsn, oldest);
+    if (limit > 0) await run(scanStream(ports, name, all, from, show));
     printError(
       count < limit
         ? `${count} records; reached the current end of the stream`

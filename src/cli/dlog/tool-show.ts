@@ -28,7 +28,7 @@ function* readOverview(ports: StreamPorts, name: string): Task<Overview> {
   const { all, txid } = yield* ports.store.read(name);
   let first: ReadRecord | undefined;
   // biome-ignore lint/correctness/useYield: a scan waits for each step, and this one is over at once
-  yield* scanStream(ports, all, { dlsn: firstDlsn }, function* ([record]) {
+  yield* scanStream(ports, name, all, { dlsn: firstDlsn }, function* ([record]) {
     first = record;
     return false;
   });

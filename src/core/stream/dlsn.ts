@@ -18,6 +18,11 @@ export function compareDlsn(a: Dlsn, b: Dlsn): number {
   return a.segment - b.segment || a.entryId - b.entryId || a.slot - b.slot;
 }
 
+/** As quorumlog prints it, such as `3:17:0`. */
+export function shortDlsnText({ segment, entryId, slot }: Dlsn): string {
+  return `${segment}:${entryId}:${slot}`;
+}
+
 /** As DistributedLog prints it. */
 export function dlsnText({ segment, entryId, slot }: Dlsn): string {
   return `DLSN{logSegmentSequenceNo=${segment}, entryId=${entryId}, slotId=${slot}}`;

@@ -2,6 +2,7 @@ import { LogError, QuorumlogError, type Retry } from "../base/errors.ts";
 import { MetadataFault } from "../io/metadata.ts";
 import { denialOf } from "../ledger/denial.ts";
 import { LedgerFault } from "../ledger/fault.ts";
+import { type Dlsn, shortDlsnText } from "./dlsn.ts";
 
 /** The error codes of a stream. */
 export type StreamFaultCode =
@@ -15,6 +16,8 @@ export type StreamFaultCode =
   | "record-too-large"
   | "pending-full"
   | "end-of-stream"
+  /** The reader's next record has expired or was truncated. The error has `oldest`. */
+  | "records-deleted"
   | "damaged"
   | "bad-arguments"
   /** The client's certificate does not permit writes. */
@@ -36,6 +39,7 @@ const retries: { readonly [code in StreamFaultCode]: Retry } = {
   "record-too-large": "never",
   "pending-full": "later",
   "end-of-stream": "never",
+  "records-deleted": "never",
   damaged: "never",
   "bad-arguments": "never",
   "not-authorised": "never",
@@ -53,10 +57,18 @@ export function isStreamFaultCode(text: string): text is StreamFaultCode {
 /** An operational error of a stream, as opposed to a bug. Callers branch on the code. */
 export class StreamFault extends QuorumlogError<StreamFaultCode> {
   override readonly name = "StreamFault";
+  /** For `records-deleted`: the position at which the retained records begin. */
+  declare readonly oldest?: Dlsn;
 
   constructor(code: StreamFaultCode, message: string, cause?: unknown) {
     super(code, message, retries[code], cause);
   }
+}
+
+/** The error of a reader that would have to skip the records from `next` to `oldest`. */
+export function recordsDeleted(stream: string, next: Dlsn, oldest: Dlsn): StreamFault {
+  const text = `cannot read stream ${stream} from ${shortDlsnText(next)}: records have expired or were truncated, and its oldest position is ${shortDlsnText(oldest)}. To skip them, read from there`;
+  return Object.assign(new StreamFault("records-deleted", text), { oldest });
 }
 
 /**

@@ -75,6 +75,20 @@ export function isCompletedName(name: string): boolean {
   return name.startsWith("logrecs_");
 }
 
+/** The last record of a completed segment. DistributedLog's writers may name a control record. */
+export function lastDlsnOf({ sequence, completed }: Segment): Dlsn | undefined {
+  return completed && { segment: sequence, entryId: completed.lastEntryId, slot: completed.lastSlot };
+}
+
+/** Where the retained records begin. If there are none, that is where the next segment will. */
+export function oldestPosition(all: readonly Segment[]): Dlsn {
+  // Segments are read one by one, so those before a truncated one may still appear to be active.
+  const truncatedAt = all.findLastIndex(({ truncation }) => truncation === "truncated");
+  const first = all[truncatedAt + 1];
+  if (first !== undefined) return { segment: first.sequence, ...first.minActive };
+  return { segment: (all.at(-1)?.sequence ?? 0) + 1, entryId: 0, slot: 0 };
+}
+
 /** Whether `next` truncates more of a segment than `stored` does. */
 export function hidesMore(next: Segment, stored: Segment): boolean {
   if (stored.truncation === "truncated") return false;

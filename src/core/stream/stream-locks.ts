@@ -158,6 +158,8 @@ export class StreamLocks {
       metadata.multi(
         [
           { type: "remove", path: holder.path, version: anyVersion },
+          // In a new stream of the same name, the owner's lock and the version may be the same. Our lock is not there.
+          { type: "check", path: own.path, version: anyVersion },
           { type: "set", path, data, version: stat.version },
         ],
         done,

@@ -45,8 +45,6 @@ export interface StreamConfig {
   readonly retention: Retention;
 }
 
-const hour = 3_600 * second;
-
 export const defaultStreamConfig: StreamConfig = {
   ensembleSize: 3,
   writeQuorumSize: 3,
@@ -54,7 +52,7 @@ export const defaultStreamConfig: StreamConfig = {
   segmentBytesMax: 256 * mebibyte,
   segmentSpan: 7_200 * second,
   pendingBytesMax: 32 * mebibyte,
-  retention: { span: 72 * hour, truncatedOnly: false },
+  retention: { span: undefined, truncatedOnly: false, expiresIdle: true },
 };
 
 /** DistributedLog's ledgers have no password. */

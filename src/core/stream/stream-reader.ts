@@ -7,9 +7,9 @@ import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
 import { AbandonedSegment } from "./abandoned-segment.ts";
 import { compareDlsn, type Dlsn, firstDlsn } from "./dlsn.ts";
-import { clientFaultOf, StreamFault } from "./fault.ts";
+import { clientFaultOf, recordsDeleted, StreamFault } from "./fault.ts";
 import { decodeRecords } from "./record.ts";
-import type { Segment } from "./segment.ts";
+import { lastDlsnOf, oldestPosition, type Segment } from "./segment.ts";
 import { openAtLac, openLedger, type StreamPorts } from "./stream-ports.ts";
 import type { StreamSegments } from "./stream-store.ts";
 
@@ -26,13 +26,14 @@ export interface LocatedRecord extends ReadRecord {
 }
 
 /**
- * Where a reader starts: at a DLSN, at the first record whose transaction id is at least `txid`, at the
+ * Where a reader starts: at the oldest retained record, at a DLSN, at the first retained record whose transaction id is at least `txid`, at the
  * current last record, or after it. With `resumes`, the caller has received the record before the DLSN, from `ledgerId` if it
  * knows that.
  */
 export type ReadFrom =
   | { readonly dlsn: Dlsn; readonly resumes?: boolean; readonly ledgerId?: bigint | undefined }
   | { readonly txid: bigint }
+  | "start"
   | "last"
   | "end";
 
@@ -51,11 +52,24 @@ export interface StreamReaderOptions {
   readonly recover?: boolean;
 }
 
-/** Delivers a stream's records in order and exactly once, across all segments, and waits for new ones. */
+/**
+ * Delivers a stream's records in order and exactly once, across all segments, and waits for new ones. It fails if its
+ * next record has been deleted.
+ */
 export class StreamReader {
   readonly stream: string;
   private readonly ports: StreamPorts;
+  /** Every wanted record before this position has been read. */
   private from: Dlsn = firstDlsn;
+  /**
+   * Whether the reader owes its caller every record from `from` on. One that was given no DLSN begins at whatever is
+   * retained when it first opens a segment, or waits for one.
+   */
+  private isPositioned = false;
+  /** The records before this position are truncated, although their ledger is being read. */
+  private activeFrom: Dlsn = firstDlsn;
+  /** A record from `from` on has been deleted. It is final. */
+  private hasGap = false;
   private txid: bigint | undefined;
   private begin: ReadFrom | undefined;
   private ledger: OpenSegment | undefined;
@@ -114,12 +128,14 @@ export class StreamReader {
 
   /**
    * @returns the next records, at least one; undefined once the reader is closed or has reached its end.
-   * @throws StreamFault no-such-stream, end-of-stream, damaged, unavailable.
+   * @throws StreamFault no-such-stream, end-of-stream, records-deleted, damaged, unavailable.
    */
   *next(): Task<readonly LocatedRecord[] | undefined> {
     try {
       while (!this.closed) {
         if (this.ready.length > 0) return this.ready.splice(0);
+        if (this.hasGap)
+          throw recordsDeleted(this.stream, this.from, oldestPosition(yield* this.listSegments()));
         if (this.isAtMarker) throw new StreamFault("end-of-stream", `stream ${this.stream} has ended`);
         if (this.isFinished) break;
         try {
@@ -151,9 +167,7 @@ export class StreamReader {
     this.finishSegment(segment, reader.lastAddConfirmed < 0);
   }
 
-  /**
-   * Whether the current segment was deleted, because it was truncated or empty. If so, the reader skips it.
-   */
+  /** Whether the current segment was deleted, because it was truncated or empty. If so, the reader leaves it. */
   private *isRemoved(error: unknown): Task<boolean> {
     const { current } = this;
     const code = error instanceof LedgerFault ? error.code : undefined;
@@ -165,7 +179,23 @@ export class StreamReader {
     if (isRetained && (known.completed !== undefined || !hasNoLedger)) return false;
     // A reader that is still seeking starts again with the current segments.
     if (this.begin !== undefined) this.isWatching = false;
-    this.finishSegment(current, true);
+    const oldest = oldestPosition(all);
+    if (
+      known?.completed === undefined &&
+      current.completed === undefined &&
+      current.sequence >= oldest.segment
+    ) {
+      this.finishSegment(current, true);
+      return true;
+    }
+    this.ledger?.reader.close();
+    this.ledger = undefined;
+    // No watch reports a truncation, and the list of a reader without `follow` must not grow.
+    this.segments = this.segments.map((one) =>
+      one.ledgerId === current.ledgerId || one.sequence < oldest.segment
+        ? { ...(all.find(({ ledgerId }) => ledgerId === one.ledgerId) ?? one), truncation: "truncated" }
+        : one,
+    );
     return true;
   }
 
@@ -192,9 +222,28 @@ export class StreamReader {
       if (this.isAtMarker) return;
       const isWanted =
         compareDlsn(dlsn, this.from) >= 0 && (this.txid === undefined || record.txid >= this.txid);
-      if (!record.control && isWanted)
-        this.ready.push({ dlsn, ledgerId: segment.ledgerId, txid: record.txid, payload: record.payload });
+      if (record.control || !isWanted) continue;
+      this.hasGap = compareDlsn(dlsn, this.activeFrom) < 0;
+      if (this.hasGap) return;
+      this.ready.push({ dlsn, ledgerId: segment.ledgerId, txid: record.txid, payload: record.payload });
     }
+    this.moveTo({ segment: segment.sequence, entryId: entryId + 1, slot: 0 });
+  }
+
+  private moveTo(position: Dlsn): void {
+    if (compareDlsn(position, this.from) > 0) this.from = position;
+  }
+
+  /** Whether the segments before `sequence`, which are deleted, had a record that the reader owes its caller. */
+  private *missesRecords(all: readonly Segment[], sequence: number): Task<boolean> {
+    const { from, bound, stream } = this;
+    if (!this.isPositioned || from.segment >= sequence) return false;
+    if (from.segment + 1 < sequence) return true;
+    const segment = all.find((one) => one.sequence === from.segment);
+    if (bound !== undefined && bound.ledgerId === segment?.ledgerId) return from.entryId <= bound.entryId;
+    const last = (segment && lastDlsnOf(segment)) ?? (yield* this.ports.store.lastForgotten(stream));
+    // The deletion of a stream completes its last segment as if it were empty.
+    return last?.segment !== from.segment || last.entryId < 0 || compareDlsn(last, from) >= 0;
   }
 
   /** Opens the next segment, or waits if there is none yet. */
@@ -219,18 +268,25 @@ export class StreamReader {
         truncation !== "truncated" &&
         (completed !== undefined || ledgerId !== this.emptyLedger),
     );
+    const start =
+      segment === undefined ? afterTruncated(all) : { segment: segment.sequence, ...segment.minActive };
+    this.hasGap = yield* this.missesRecords(all, start.segment);
+    if (this.hasGap) return undefined;
+    // Only the ledger shows whether a partial truncation has hidden any record from the reader's position on.
+    this.moveTo(this.isPositioned ? { segment: start.segment, entryId: 0, slot: 0 } : start);
+    this.activeFrom = start;
     if (segment === undefined) {
+      this.isPositioned = true;
       this.isFinished = !this.follow;
       if (this.isWatching && !this.closed)
         yield* wait<void>((done) => this.sleep(() => done(undefined, undefined)));
       return undefined;
     }
-    const { minActive, sequence } = segment;
-    const start = { segment: sequence, ...minActive };
-    if (compareDlsn(start, this.from) > 0) this.from = start;
+    const { sequence } = segment;
     this.current = segment;
     const reader = yield* this.open(segment);
     if (reader === undefined) return undefined;
+    this.isPositioned = true;
     const from = this.from.segment === sequence ? this.from.entryId : 0;
     const to = segment.ledgerId === this.bound?.ledgerId ? this.bound.entryId : Number.POSITIVE_INFINITY;
     const options = { from, to, follow: true };
@@ -303,6 +359,8 @@ export class StreamReader {
     let found = yield* store.read(this.stream, watch);
     // A list with a watch may be stale.
     if (watch !== undefined && (yield* this.lostPosition(found))) found = yield* store.read(this.stream);
+    // Retention has deleted the listed segments before they were read, so later ones exist.
+    while (found.all.length === 0 && found.names.length > 0) found = yield* store.read(this.stream);
     const { all, segments } = found;
     this.createdIn ??= segments.createdIn;
     if (segments.createdIn !== this.createdIn)
@@ -361,12 +419,15 @@ export class StreamReader {
   }
 
   private *seek(from: ReadFrom, all: readonly Segment[]): Task<void> {
+    if (from === "start") return;
     if (from === "last" || from === "end") {
       const last = yield* this.lastRecord(all);
       if (last === undefined) return;
       this.from = from === "last" ? last : { ...last, slot: last.slot + 1 };
-    } else if ("dlsn" in from) this.from = from.dlsn;
-    else {
+    } else if ("dlsn" in from) {
+      this.moveTo(from.dlsn);
+      this.isPositioned = true;
+    } else {
       this.txid = from.txid;
       const first = all.find(({ completed }) => completed === undefined || completed.lastTxid >= from.txid);
       const sequence = first?.sequence ?? (all[all.length - 1]?.sequence ?? 0) + 1;
@@ -413,4 +474,9 @@ export class StreamReader {
     this.abandoned?.close();
     this.wake?.();
   }
+}
+
+function afterTruncated(all: readonly Segment[]): Dlsn {
+  const last = all.findLast(({ truncation }) => truncation === "truncated");
+  return { segment: (last?.sequence ?? 0) + 1, entryId: 0, slot: 0 };
 }

@@ -10,7 +10,7 @@ import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import { isCompletedName, isLegacyName, refuseLegacyNames, type Segment, sequenceOfName } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openLedger, type Retention, type StreamPorts } from "./stream-ports.ts";
-import type { StreamCounters } from "./stream-store.ts";
+import type { Creation, StreamCounters, StreamStore } from "./stream-store.ts";
 
 /** A writer that takes a stream over during its deletion can add new segments, so deletion is retried. */
 const removalRoundsMax = 10;
@@ -22,8 +22,10 @@ const removalRoundsMax = 10;
  * that is earlier.
  */
 export function* truncateStream({ store }: StreamPorts, stream: string, before: Dlsn): Task<Dlsn> {
-  const { all, names } = yield* store.read(stream);
+  const { all, names, segments } = yield* store.read(stream);
   refuseLegacyNames(stream, names);
+  if (yield* isReplaced(store, stream, segments))
+    throw new StreamFault("no-such-stream", `stream ${stream} was deleted and created again`);
   for (const segment of all) {
     const { sequence, completed, truncation } = segment;
     if (completed === undefined || truncation === "truncated" || sequence > before.segment) continue;
@@ -37,6 +39,17 @@ export function* truncateStream({ store }: StreamPorts, stream: string, before: 
     sequenceOfName(names.filter(isCompletedName).sort().at(-1) ?? "0"),
   );
   return before.segment <= lastCompleted ? before : { segment: lastCompleted + 1, entryId: 0, slot: 0 };
+}
+
+/** Whether what was read may belong to a later stream of the same name. @throws MetadataFault no-node. */
+function* isReplaced(store: StreamStore, stream: string, creation: Creation): Task<boolean> {
+  try {
+    yield* store.checkNotReplaced(stream, creation);
+    return false;
+  } catch (fault) {
+    if (isMetadataFault(fault, "bad-version")) return true;
+    throw fault;
+  }
 }
 
 /** Deletes a segment and its ledger. */
@@ -66,8 +79,12 @@ function* forgetSegment({ store, events }: StreamPorts, stream: string, segment:
 
 /** Deletes a stream with its ledgers. @throws MetadataFault no-node when there is no such stream. */
 export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
+  let creation: Creation | undefined;
   for (let round = 0; round < removalRoundsMax; round++) {
     const found = yield* ports.store.read(stream);
+    creation ??= found.segments;
+    // Another client has completed the deletion.
+    if (yield* isReplaced(ports.store, stream, creation)) return;
     const { all, names } = found;
     refuseLegacyNames(stream, names);
     try {
@@ -83,7 +100,7 @@ export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
       if (isMetadataFault(fault, "bad-version") || isMetadataFault(fault, "no-node")) continue;
       throw fault;
     }
-    if (all.length === 0 && (yield* ports.store.remove(stream))) return;
+    if (all.length === 0 && (yield* ports.store.remove(stream, creation))) return;
   }
   throw new StreamFault(
     "unavailable",
@@ -134,6 +151,7 @@ export function* removeExpired(
   sweep?: AgeOf,
 ): Task<void> {
   const { store } = ports;
+  const creation = yield* store.creation(stream);
   const names = yield* store.completedNames(stream);
   const excess = yield* ledgersBeyondSize(ports, stream, retention);
   const ageOf = sweep ?? (retention.span === undefined ? () => 0 : yield* store.provenAges());
@@ -145,6 +163,8 @@ export function* removeExpired(
     const { segment, storedIn } = dated;
     if (!excess.has(segment.ledgerId) && !isExpired(segment, retention, ageOf(storedIn))) break;
     refuseLegacyNames(stream, legacyNames);
+    // The names of a deleted stream do not show which segment of its successor is the newest.
+    if (yield* isReplaced(store, stream, creation)) break;
     const isNewest = name === names.at(-1);
     yield* markTruncated(ports, stream, segment);
     // Every later sweep finds it again.

@@ -1,10 +1,12 @@
 import { type Task, wait } from "../base/task.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
+import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
 import { compareDlsn, type Dlsn } from "./dlsn.ts";
+import { recordsDeleted } from "./fault.ts";
 import { decodeRecords, type StreamRecord } from "./record.ts";
-import type { Segment } from "./segment.ts";
+import { oldestPosition, type Segment } from "./segment.ts";
 import { openLedger, type StreamPorts } from "./stream-ports.ts";
 import type { ReadRecord } from "./stream-reader.ts";
 
@@ -42,6 +44,7 @@ export function activeSegments(all: readonly Segment[]): readonly ActiveSegment[
  */
 export function* scanStream(
   ports: StreamPorts,
+  stream: string,
   all: readonly Segment[],
   from: ScanFrom,
   each: (records: readonly ScannedRecord[]) => Task<boolean>,
@@ -52,8 +55,21 @@ export function* scanStream(
       "dlsn" in from
         ? sequence < from.dlsn.segment
         : completed !== undefined && completed.lastTxid < from.txid;
-    if (!isBefore && !(yield* scanSegment(ports, active, from, each))) return;
+    if (isBefore) continue;
+    try {
+      if (!(yield* scanSegment(ports, active, from, each))) return;
+    } catch (error) {
+      throw yield* deletionOr(ports, stream, active.first, error);
+    }
   }
+}
+
+/** The error to report for a segment that cannot be read: retention may have overtaken the scan. */
+function* deletionOr({ store }: StreamPorts, stream: string, first: Dlsn, error: unknown): Task<unknown> {
+  const code = error instanceof LedgerFault ? error.code : undefined;
+  if (code !== "no-such-ledger" && code !== "no-such-entry") return error;
+  const oldest = oldestPosition((yield* store.read(stream)).all);
+  return oldest.segment > first.segment ? recordsDeleted(stream, first, oldest) : error;
 }
 
 /** @returns whether to continue with the next segment. */

@@ -11,11 +11,12 @@ import {
   type MetadataResult,
   type Watch,
   type Znode,
-  type ZnodeStat,
 } from "../io/metadata.ts";
 import { retried, withRetries } from "../io/metadata-retries.ts";
 import { createParents } from "../io/parents.ts";
+import { type Dlsn, dlsnOfText, shortDlsnText } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
+import { type Commit, guardedChange } from "./guarded-change.ts";
 import { type AgeOf, readProvenAges } from "./namespace-ages.ts";
 import {
   decodeSegment,
@@ -23,6 +24,7 @@ import {
   hidesMore,
   isCompletedName,
   isSegmentName,
+  lastDlsnOf,
   type Segment,
   segmentName,
 } from "./segment.ts";
@@ -51,6 +53,9 @@ export interface StreamCounters {
   readonly segments: { readonly last: number; readonly version: number; readonly createdIn: bigint };
   readonly txid: { readonly last: bigint; readonly version: number };
 }
+
+/** Identifies one stream among all that have had its name. */
+export type Creation = Pick<StreamCounters["segments"], "createdIn">;
 
 interface RestoredCounters {
   readonly lastSegment: number;
@@ -450,13 +455,13 @@ export class StreamStore {
   ): Task<void> {
     const store = this;
     let mayHaveCommitted = false;
-    return withRetries(this.metadata, function* () {
+    return guardedChange(this.metadata, this.pathOf(stream), segments.createdIn, function* (commit) {
       const version = yield* store.checkNotReplaced(stream, segments);
       if (mayHaveCommitted && version === nextVersion(segments.version) && (yield* store.holds(witness)))
         return;
       // If the version was already stale, the witness is another writer's: a repeated reservation equals the first.
       mayHaveCommitted = version === segments.version;
-      yield* store.multi(operations);
+      yield* commit(operations);
     });
   }
 
@@ -470,12 +475,11 @@ export class StreamStore {
   }
 
   /**
-   * A transaction can check only versions, and a new stream of the same name may have reached the same ones.
-   * This check is not atomic with the transaction that follows it.
+   * Confirms that everything read since `createdIn` was read belongs to one stream.
    * @returns the segment counter's version.
    * @throws MetadataFault bad-version if the stream has been deleted and created again.
    */
-  *checkNotReplaced(stream: string, { createdIn }: StreamCounters["segments"]): Task<number> {
+  *checkNotReplaced(stream: string, { createdIn }: Creation): Task<number> {
     const path = `${this.pathOf(stream)}/ledgers`;
     const { stat } = yield* this.current<Znode>((done) => this.metadata.get(path, done));
     if (stat.createdIn !== createdIn) throw new MetadataFault("bad-version", path);
@@ -486,81 +490,100 @@ export class StreamStore {
    * Truncates more of a completed segment. Does nothing if the segment has been deleted, or if another client
    * has truncated at least as much.
    */
-  replace(stream: string, segment: Segment): Task<void> {
-    return withRetries(this.metadata, () => this.replaceOnce(stream, segment));
-  }
-
-  private *replaceOnce(stream: string, segment: Segment): Task<void> {
+  *replace(stream: string, segment: Segment): Task<void> {
+    const store = this;
     const path = `${this.pathOf(stream)}/ledgers/${segmentName(segment)}`;
     const data = text(encodeSegment(segment));
-    try {
-      const znode = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
+    yield* this.changeSegment(stream, segment, function* (commit) {
+      const znode = yield* store.current<Znode>((done) => store.metadata.get(path, done));
       const stored = decodeSegment(decoder.decode(znode.data));
       if (stored.ledgerId !== segment.ledgerId || !hidesMore(segment, stored)) return;
-      yield* wait<ZnodeStat>((done) => this.metadata.set(path, data, znode.stat.version, done));
-    } catch (fault) {
-      if (isMetadataFault(fault, "bad-version")) return yield* this.replace(stream, segment);
-      if (!isMetadataFault(fault, "no-node")) throw fault;
-    }
+      yield* commit([{ type: "set", path, data, version: znode.stat.version }]);
+    });
   }
 
   /**
    * Deletes a segment's znode. The caller deletes its ledger. Another writer may have deleted an empty segment
    * first and reused its name, so the deletion is conditional on the version that starting a segment changes.
    */
-  forget(stream: string, segment: Segment): Task<void> {
-    return withRetries(this.metadata, () => this.forgetOnce(stream, segment));
-  }
-
-  private *forgetOnce(stream: string, segment: Segment): Task<void> {
-    const parent = `${this.pathOf(stream)}/ledgers`;
+  *forget(stream: string, segment: Segment): Task<void> {
+    const store = this;
+    const base = this.pathOf(stream);
+    const parent = `${base}/ledgers`;
     const name = segmentName(segment);
-    try {
-      const { stat } = yield* this.retried<Znode>((done) => this.metadata.get(parent, done));
-      if ((yield* this.segment(stream, name))?.ledgerId !== segment.ledgerId) return;
-      yield* this.multi([
+    const last = lastDlsnOf(segment);
+    yield* this.changeSegment(stream, segment, function* (commit) {
+      const { stat } = yield* store.current<Znode>((done) => store.metadata.get(parent, done));
+      if ((yield* store.segment(stream, name))?.ledgerId !== segment.ledgerId) return;
+      const operations: MetadataOperation[] = [
         { type: "check", path: parent, version: stat.version },
         { type: "remove", path: `${parent}/${name}`, version: anyVersion },
-      ]);
-    } catch (fault) {
-      if (isMetadataFault(fault, "bad-version")) return yield* this.forget(stream, segment);
-      if (!isMetadataFault(fault, "no-node")) throw fault;
+      ];
+      if (last !== undefined) {
+        // DistributedLog ignores the data of this znode.
+        const { version } = (yield* store.retried<Znode>((done) => store.metadata.get(base, done))).stat;
+        operations.push({ type: "set", path: base, data: text(shortDlsnText(last)), version });
+      }
+      yield* commit(operations);
+    });
+  }
+
+  /**
+   * The last record of the latest segment that `forget` has deleted. It tells a reader that resumes there that it has
+   * missed nothing. Earlier releases and DistributedLog do not record it.
+   */
+  *lastForgotten(stream: string): Task<Dlsn | undefined> {
+    const { data } = yield* this.current<Znode>((done) => this.metadata.get(this.pathOf(stream), done));
+    return dlsnOfText(decoder.decode(data));
+  }
+
+  /** Repeats a conditional change until it succeeds, or the segment no longer exists. */
+  private *changeSegment(
+    stream: string,
+    { ledgerId }: Segment,
+    attempt: (commit: Commit) => Task<void>,
+  ): Task<void> {
+    for (;;) {
+      try {
+        return yield* guardedChange(this.metadata, this.pathOf(stream), ledgerId, attempt);
+      } catch (fault) {
+        if (isMetadataFault(fault, "no-node")) return;
+        if (!isMetadataFault(fault, "bad-version")) throw fault;
+      }
     }
   }
 
   /**
    * Atomically deletes a stream that has no segments. Nested streams and namespaces are kept.
-   * @returns false if something, such as a segment or a lock, was added or deleted concurrently.
+   * @returns false if something, such as a segment or a lock, was added or deleted concurrently; true once the
+   * stream no longer exists, even if another has its name.
    */
-  *remove(stream: string): Task<boolean> {
+  *remove(stream: string, { createdIn }: Creation): Task<boolean> {
     const store = this;
-    const createdIn = yield* this.createdIn(stream);
-    return yield* withRetries(this.metadata, function* (isRetry) {
-      // A retry must not delete a new stream of the same name.
-      if (isRetry && (yield* store.createdIn(stream)) !== createdIn) return true;
-      return yield* store.removeOnce(stream);
-    });
-  }
-
-  private *createdIn(stream: string): Task<bigint | undefined> {
-    const path = this.pathOf(stream);
-    return (yield* this.retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done)))
-      ?.createdIn;
-  }
-
-  private *removeOnce(stream: string): Task<boolean> {
+    const { metadata } = this;
     const root = `${this.namespace}/${stream}`;
     const base = this.pathOf(stream);
     try {
-      const below = yield* this.treeOf(base);
-      const siblings = yield* this.retried<readonly string[]>((done) => this.metadata.children(root, done));
-      const paths = siblings.length > 1 ? below : [...below, root];
-      yield* this.multi(paths.map((path) => ({ type: "remove", path, version: anyVersion })));
+      yield* guardedChange(metadata, base, createdIn, function* (commit, guard) {
+        yield* store.checkNotReplaced(stream, { createdIn });
+        const below = (yield* store.treeOf(base)).filter((path) => path !== guard);
+        const siblings = yield* store.retried<readonly string[]>((done) => metadata.children(root, done));
+        const paths = siblings.length > 1 ? below : [...below, root];
+        yield* commit(paths.map((path) => ({ type: "remove", path, version: anyVersion })));
+      });
       return true;
     } catch (fault) {
-      if (isMetadataFault(fault, "no-node") || isMetadataFault(fault, "not-empty")) return false;
-      throw fault;
+      if (isMetadataFault(fault, "bad-version")) return true;
+      if (isMetadataFault(fault, "not-empty")) return false;
+      if (!isMetadataFault(fault, "no-node")) throw fault;
+      return yield* this.isAbsent(base);
     }
+  }
+
+  /** @throws MetadataFault no-node when there is no such stream. */
+  *creation(stream: string): Task<Creation> {
+    const path = `${this.pathOf(stream)}/ledgers`;
+    return (yield* this.retried<Znode>((done) => this.metadata.get(path, done))).stat;
   }
 
   /** A znode and its descendants, children first. Segments are skipped. */

@@ -373,7 +373,7 @@ export class LogClient {
       after === undefined ? await this.firstIndex(start, { follow, refused }, options, end) : after + 1;
     const from = first === "first" ? 0 : first;
     if (end.aborted) return;
-    const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options, after);
+    const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(first, options, after);
     if (from > last || end.aborted) return;
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
@@ -416,7 +416,7 @@ export class LogClient {
     if (options.signal?.aborted === true) stop();
     try {
       if (start === "end") return (await this.readIndex(limits)) + 1;
-      const last = await this.lastClientIndex(0, limits, undefined);
+      const last = await this.lastClientIndex("first", limits, undefined);
       if (refused === "omitted") return await this.lastAppliedFrom(last, limits);
       return last < 0 ? "first" : last;
     } catch (error) {
@@ -445,18 +445,22 @@ export class LogClient {
    * entries, so it would wait forever for a trailing internal entry such as a no-op or a session.
    */
   private async lastClientIndex(
-    from: number,
+    first: number | "first",
     options: CallOptions,
     after: number | undefined,
   ): Promise<number> {
+    const from = first === "first" ? 0 : first;
     let last = await this.readIndex(options);
     if (after !== undefined && after > last) throw lostPosition(after, last);
     while (last >= from) {
       const fault = await this.get(last, { ...options, linearizable: false }).catch(
         (error: LogError) => error,
       );
-      // The retained log has no client entry.
-      if (fault instanceof LogError && fault.code === "index-below-start") return from - 1;
+      if (fault instanceof LogError && fault.code === "index-below-start") {
+        // The retained log has no client entry. An empty result would hide the deleted ones from a caller with a position.
+        if (first === "first") return -1;
+        throw fault;
+      }
       if (!(fault instanceof LogError) || fault.code !== "internal-entry") break;
       last -= 1;
     }

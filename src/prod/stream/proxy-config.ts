@@ -34,13 +34,14 @@ export interface ProxySettings {
 const { ensembleSize, writeQuorumSize, ackQuorumSize, segmentBytesMax, segmentSpan } = defaultStreamConfig;
 const minute = 60 * second;
 
-const defaultRetentionHours = 72;
+/** The default of earlier releases. */
+const formerRetentionHours = 72;
 /** `bpsHardServiceLimit` in DistributedLog's own sample file, where it protects the host from overload. */
 const sampleRateLimit = "52428800";
 /** 0 and -1 roll by size alone. */
 const rollingMinutes = wholeNumber(-1, 1_000_000, segmentSpan / minute);
 /** 0 and -1 keep segments forever. */
-const retentionHours = wholeNumber(-1, 1_000_000, defaultRetentionHours);
+const retentionHours = wholeNumber(-1, 1_000_000, 0);
 
 /** The DistributedLog keys that we support, plus quorumlog's own. */
 const rules = {
@@ -56,7 +57,7 @@ const rules = {
   logSegmentRetentionHours: retentionHours,
   "retention-size": retentionHours,
   logSegmentRetentionBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 0),
-  expireIdleStreams: trueOrFalse(false),
+  expireIdleStreams: trueOrFalse(true),
   retentionCheckIntervalSeconds: wholeNumber(1, 86_400, 600),
   bpsHardServiceLimit: anyText("-1"),
   explicitTruncationByApp: trueOrFalse(false),
@@ -83,11 +84,11 @@ export function loadProxySettings(file: string, environment: Environment = proce
   const hours = config.get(retentionKey);
   const truncatedOnly = config.get("explicitTruncationByApp");
   // Earlier releases ignored this key and kept 72 hours, and DistributedLog's sample file says 4. An upgrade must not delete data.
-  if (retentionKey === "retention-size" && hours > 0 && hours < defaultRetentionHours && !truncatedOnly)
+  if (retentionKey === "retention-size" && hours > 0 && hours < formerRetentionHours && !truncatedOnly)
     config.refuse(
       retentionKey,
-      `That would delete segments that earlier releases kept for ${defaultRetentionHours} hours. ` +
-        `Replace it with logSegmentRetentionHours=${hours} or logSegmentRetentionHours=${defaultRetentionHours}`,
+      `That would delete segments that earlier releases kept for ${formerRetentionHours} hours. ` +
+        `Replace it with logSegmentRetentionHours=${hours} or logSegmentRetentionHours=${formerRetentionHours}`,
     );
   const bytesMax = config.get("logSegmentRetentionBytes") || undefined;
   if (bytesMax !== undefined && truncatedOnly)
@@ -96,11 +97,9 @@ export function loadProxySettings(file: string, environment: Environment = proce
       "With explicitTruncationByApp, only truncation deletes records. Remove one of the two",
     );
   const expiresIdle = config.get("expireIdleStreams");
-  if (expiresIdle && config.get("idleStreamTimeoutSeconds") === 0)
-    config.refuse(
-      "expireIdleStreams",
-      "A stream that is never released keeps its last segment. Set idleStreamTimeoutSeconds above 0",
-    );
+  const span = hours > 0 ? hours * 60 * minute : undefined;
+  // A record ages only once its segment is completed, so a quiet stream must not keep one open for longer than that.
+  const openSpanMax = expiresIdle && !truncatedOnly ? span : undefined;
   const sweepInterval = config.get("retentionCheckIntervalSeconds") * second;
   const minutes = config.get(config.either("logSegmentRollingMinutes", "rolling-interval"));
   const rateLimit = config.get("bpsHardServiceLimit");
@@ -112,12 +111,15 @@ export function loadProxySettings(file: string, environment: Environment = proce
     writeQuorumSize: config.get(config.either("bkcWriteQuorumSize", "write-quorum-size")),
     ackQuorumSize: config.get(config.either("bkcAckQuorumSize", "ack-quorum-size")),
     segmentBytesMax: config.get("maxLogSegmentBytes"),
-    segmentSpan: (minutes > 0 ? minutes : 1_000_000) * minute,
+    segmentSpan: Math.min(
+      (minutes > 0 ? minutes : 1_000_000) * minute,
+      openSpanMax ?? Number.POSITIVE_INFINITY,
+    ),
     retention: {
-      span: hours > 0 ? hours * 60 * minute : undefined,
+      span,
       truncatedOnly,
       ...(bytesMax && { bytesMax }),
-      ...(expiresIdle && { expiresIdle }),
+      expiresIdle,
     },
   };
   if (streams.ensembleSize < streams.writeQuorumSize || streams.writeQuorumSize < streams.ackQuorumSize)
@@ -136,7 +138,8 @@ export function loadProxySettings(file: string, environment: Environment = proce
   const idleSeconds = config.get("idleStreamTimeoutSeconds");
   const limits = {
     ...defaultWriteProxyLimits,
-    idleTimeout: idleSeconds > 0 ? idleSeconds * second : undefined,
+    idleTimeout:
+      idleSeconds > 0 ? Math.min(idleSeconds * second, openSpanMax ?? Number.POSITIVE_INFINITY) : openSpanMax,
   };
   refuseForeignStorageKeys(config, "a write proxy");
   config.check();

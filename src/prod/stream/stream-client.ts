@@ -303,7 +303,8 @@ export class StreamClient {
   /**
    * Yields the records from a position on, exactly once and in order, and then each new one as soon as it is
    * durable. Leaving the loop ends the tail.
-   * @throws StreamFault; `cancelled` when the signal is aborted, and `closed` when the client is.
+   * @throws StreamFault; `records-deleted`, with `oldest`, if the next record has expired or was truncated;
+   * `cancelled` when the signal is aborted, and `closed` when the client is.
    */
   tail(stream: string, options?: ReadStreamOptions): AsyncGenerator<StreamRecord, void, undefined> {
     return this.records(() => this.checkedTail(stream, options, tailRules), []);

@@ -1,5 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import { type Dlsn, dlsnOfText, firstDlsn } from "../../core/stream/dlsn.ts";
+import { type Dlsn, dlsnOfText, shortDlsnText } from "../../core/stream/dlsn.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { nameFault } from "../../core/stream/stream-name.ts";
 import type { LocatedRecord, ReadFrom } from "../../core/stream/stream-reader.ts";
@@ -70,8 +70,7 @@ function isStorable({ segment, entryId, slot }: Dlsn): boolean {
  * @throws StreamFault bad-arguments.
  */
 export function formatDlsn(dlsn: Dlsn): string {
-  const { segment, entryId, slot } = checkedPosition("the position", dlsn);
-  return `${segment}:${entryId}:${slot}`;
+  return shortDlsnText(checkedPosition("the position", dlsn));
 }
 
 /**
@@ -94,8 +93,7 @@ export function checkedStart({ from, after }: ReadStreamOptions): ReadFrom {
 
 /** A position that shares nothing with the caller's object. @throws StreamFault bad-arguments. */
 export function checkedFrom(from: unknown): ReadFrom {
-  if (from === "start") return { dlsn: firstDlsn };
-  if (from === "last" || from === "end") return from;
+  if (from === "start" || from === "last" || from === "end") return from;
   const { txid } = (from ?? {}) as { readonly txid?: unknown };
   // Only compared, so any magnitude will do.
   if (typeof txid === "bigint") return { txid };

@@ -35,7 +35,7 @@ export interface AppendRecordOptions extends CallOptions {
 /** The options of `StreamClient.tail` and `StreamClient.read`. */
 export interface ReadStreamOptions extends CallOptions {
   /**
-   * Where to start: the first record, the current last record, after it, at a position, or at a transaction
+   * Where to start: the oldest retained record, the current last record, after it, at a position, or at a transaction
    * id. Default: "start".
    */
   readonly from?: "start" | "last" | "end" | StreamPosition | { readonly txid: bigint } | undefined;

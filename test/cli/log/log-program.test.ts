@@ -43,7 +43,7 @@ describe("quorumlog log, with a program @slow", function () {
     const refused = await log(["append", "--data=-1"]);
     expect(refused.code).to.equal(1);
     expect(refused.stdout).to.include('{"refused":"negative"}');
-    const many = await log(["append", "--lines", "--json"], "2\n-2\n");
+    const many = await log(["append", "-", "--lines", "--json"], "2\n-2\n");
     expect([many.code, JSON.parse(many.stdout).refused]).to.deep.equal([1, 1]);
     expect(many.stderr).to.include("entry 2 of the input");
 

@@ -11,8 +11,11 @@ import type { Retention } from "#core/stream/stream-ports";
 import { StreamReader } from "#core/stream/stream-reader";
 import { deleteStream, removeExpired, truncateStream } from "#core/stream/stream-removal";
 import { countRecords, lastRecordOf, type ScannedRecord, scanStream } from "#core/stream/stream-scan";
+import { StreamStore } from "#core/stream/stream-store";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { WriteProxy } from "#core/stream/write-proxy";
+import { DelayedTransaction } from "#sim/models/stream/delayed-transaction";
+import { attempt } from "#sim/models/stream/stream-process";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 
 const second = 1_000_000;
@@ -70,7 +73,7 @@ class Kept {
       found.push(...records);
       return true;
     };
-    this.rig.run(scanStream(this.ports, all, { dlsn: from }, each));
+    this.rig.run(scanStream(this.ports, "s", all, { dlsn: from }, each));
     return found;
   }
 
@@ -115,7 +118,7 @@ describe("removal from streams", function () {
       const left = range(at === 4 ? 6 : at, 14);
       expect(kept.scan(), `truncated at ${at}`).to.deep.equal(left);
       expect(kept.count(firstDlsn, behindAll)).to.equal(left.length);
-      const reader = new StreamReader(kept.rig.ports(), "s", { dlsn: firstDlsn });
+      const reader = new StreamReader(kept.rig.ports(), "s", "start");
       expect(kept.rig.run(reader.next())?.[0]?.payload[0]).to.equal(left[0]);
     }
     const { all } = kept.rig.run(kept.ports.store.read("s"));
@@ -325,21 +328,107 @@ describe("removal from streams", function () {
     expect(kept.segments()).to.deep.equal([1, 2, 3]);
   });
 
-  it("moves a reader past a segment that is removed while it reads", () => {
-    const kept = new Kept({ span: undefined, truncatedOnly: true });
+  for (const follow of [true, false]) {
+    it(`fails a reader whose segment is removed while it reads, with follow: ${follow}`, () => {
+      const kept = new Kept({ span: undefined, truncatedOnly: true });
+      kept.write(14);
+      const ports = kept.rig.ports();
+      // One entry is prefetched, so it has been read before its ledger is deleted.
+      const limits = { ...ports.ledgers.limits, readAheadEntriesMax: 1 };
+      const ledgers = Object.create(ports.ledgers, { limits: { value: limits } });
+      const reader = new StreamReader({ ...ports, ledgers }, "s", "start", { follow });
+      const next = (): number | undefined => kept.rig.run(reader.next())?.[0]?.payload[0];
+      expect(next()).to.equal(0);
+      kept.rig.run(truncateStream(kept.ports, "s", kept.places[9] as Dlsn));
+      kept.write(4);
+      // The bookies free the disk space of deleted ledgers.
+      kept.rig.pass(60 * second);
+      expect(next()).to.equal(1);
+      for (const _ of ["fails", "and stays failed"])
+        expect(next)
+          .to.throw("oldest position is 3:1:0")
+          .deep.include({ code: "records-deleted", oldest: kept.places[9] });
+    });
+
+    it(`resumes a reader only if it has missed no record, with follow: ${follow}`, () => {
+      const kept = new Kept(forEver);
+      const { rig, places } = kept;
+      kept.write(18);
+      const resumed = (after: number): unknown => {
+        const dlsn = { ...places[after], slot: places[after].slot + 1 };
+        const reader = new StreamReader(rig.ports(), "s", { dlsn, resumes: true }, { follow });
+        try {
+          return rig.run(reader.next())?.[0]?.payload[0];
+        } catch (error) {
+          return error.oldest ?? error;
+        } finally {
+          reader.close();
+        }
+      };
+      // Within a segment and at its start; first only hidden, and then deleted.
+      for (const oldest of [2, 4, 8, 11])
+        for (const isDeleted of [false, true]) {
+          rig.run(
+            isDeleted
+              ? removeExpired(kept.ports, "s", forEver)
+              : truncateStream(kept.ports, "s", places[oldest]),
+          );
+          for (let after = 0; after <= oldest; after++)
+            expect(resumed(after), `after ${after}, from ${oldest}`).to.deep.equal(
+              after + 1 < oldest ? places[oldest] : after + 1,
+            );
+        }
+    });
+  }
+
+  it("fails a scan whose next segment is removed", () => {
+    const kept = new Kept(forEver);
+    const { rig, ports } = kept;
     kept.write(14);
-    const ports = kept.rig.ports();
-    // One entry is prefetched, so it has been read before its ledger is deleted.
-    const limits = { ...ports.ledgers.limits, readAheadEntriesMax: 1 };
-    const ledgers = Object.create(ports.ledgers, { limits: { value: limits } });
-    const reader = new StreamReader({ ...ports, ledgers }, "s", { dlsn: firstDlsn });
-    const next = (): number | undefined => kept.rig.run(reader.next())?.[0]?.payload[0];
-    expect(next()).to.equal(0);
-    kept.rig.run(truncateStream(kept.ports, "s", kept.places[9] as Dlsn));
-    kept.write(4);
-    // The bookies free the disk space of deleted ledgers.
-    kept.rig.pass(60 * second);
-    expect([next(), next()]).to.deep.equal([1, 9]);
+    const { all } = rig.run(ports.store.read("s"));
+    rig.run(truncateStream(ports, "s", kept.places[8]));
+    rig.run(removeExpired(ports, "s", forEver));
+    expect(() =>
+      rig.run(scanStream(ports, "s", all, { dlsn: firstDlsn }, () => expect.fail("it has records"))),
+    ).to.throw("oldest position is 3:0:0");
+  });
+
+  describe("with a transaction that is delayed until its stream has been created again", () => {
+    const changes = {
+      "reserves a ledger": appendOne,
+      "truncates a segment": (ports) => truncateStream(ports, "s", { segment: 2, entryId: 1, slot: 0 }),
+      "deletes a segment": (ports) => removeExpired(ports, "s", forEver),
+      "deletes the stream": (ports) => deleteStream(ports, "s"),
+    };
+    function* appendOne(ports) {
+      const writer = yield* wait((done) => StreamWriter.open(ports, "s", smallSegments, done));
+      yield* wait((done) => writer.append(new Uint8Array(1), undefined, done));
+    }
+    for (const [name, change] of Object.entries(changes))
+      it(`leaves the new stream unchanged: ${name}`, () => {
+        const kept = new Kept(forEver);
+        const { rig, ports } = kept;
+        const fill = (): void => {
+          if (name === "deletes the stream") return;
+          kept.write(10);
+          rig.ask((done) => kept.writer.close(done));
+          rig.run(truncateStream(ports, "s", { segment: 2, entryId: 0, slot: 0 }));
+        };
+        fill();
+        const other = rig.ports();
+        const delayed = new DelayedTransaction(other.metadata, 0);
+        const stale = attempt("s", change({ ...other, store: new StreamStore(delayed.metadata, "/ns") }));
+        expect(rig.run(delayed.start(stale)), "whether it is delayed").to.equal(true);
+        rig.run(deleteStream(ports, "s"));
+        rig.run(ports.store.create("s"));
+        kept.open(forEver);
+        fill();
+        const before = rig.run(ports.store.read("s"));
+        expect(rig.run(delayed.release()), "whether it commits").to.equal(false);
+        expect(rig.run(ports.store.read("s"))).to.deep.equal(before);
+        const children = rig.ask((done) => ports.metadata.children(ports.store.pathOf("s"), done));
+        expect(children.join()).not.to.include("guard");
+      });
   });
 
   it("deletes a stream with its ledgers, notifies its writer, and keeps the streams below it", () => {
@@ -437,7 +526,7 @@ describe("the deletion of segments", () => {
     const kept = new Kept(forEver);
     const { rig, ports } = kept;
     kept.write(2);
-    const reader = new StreamReader(rig.ports(), "s", { dlsn: firstDlsn });
+    const reader = new StreamReader(rig.ports(), "s", "start");
     const denial = new LedgerFault("not-authorised", "protected");
     ports.ledgers.remove = (_, done) => ports.clock.soon(() => done(denial));
     expect(() => rig.run(deleteStream(ports, "s"))).to.throw(denial);
@@ -524,7 +613,7 @@ describe("the retention of an idle stream", () => {
       rig.run(ports.store.read(stream)).all.some(({ truncation }) => truncation !== "truncated"),
     );
 
-  it("is only reported by default; with the setting, all ledgers expire and positions continue", () => {
+  it("is only reported with expireIdleStreams=false; otherwise all ledgers expire and positions continue", () => {
     const kept = idle();
     const { rig, ports } = kept;
     const { all } = rig.run(ports.store.read("s"));
@@ -621,7 +710,7 @@ describe("the retention of an idle stream", () => {
     const { all, segments, txid } = rig.run(ports.store.read("s"));
     rig.pass(2 * span);
     for (const segment of all) rig.run(ports.store.forget("s", segment));
-    rig.run(ports.store.remove("s"));
+    rig.run(ports.store.remove("s", rig.run(ports.store.creation("s"))));
     rig.run(ports.store.restore("s", { lastSegment: segments.last, lastTxid: txid.last }, all));
     sweepOf(kept, true);
     rig.pass(span - 10 * second);

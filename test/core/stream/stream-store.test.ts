@@ -94,7 +94,7 @@ describe("streams in shared metadata", () => {
       const store = new StreamStore(metadata, "/ns");
       run(store.create("s"));
       lose("response", store.create("s"));
-      expect(run(store.remove("s"))).to.equal(true);
+      expect(run(store.remove("s", run(store.creation("s"))))).to.equal(true);
       expect(run(store.list())).to.deep.equal(["s"]);
     });
   });
@@ -110,7 +110,7 @@ describe("streams in shared metadata", () => {
     expect(run(store.list())).to.deep.equal(["a", "b", "deep"]);
     for (const name of ["", ".hidden", "<x", "a b", "a//b", "/a"])
       expect(() => run(store.create(name)), name).to.throw("invalid stream name");
-    run(store.remove("a"));
+    run(store.remove("a", run(store.creation("a"))));
     expect(run(store.list())).to.deep.equal(["b", "deep"]);
   });
 

@@ -14,10 +14,15 @@ describe("the configuration of a write proxy", () => {
   };
   const retentionOf = (text: string): Retention => load(text).streams.retention;
 
-  it("sets segment retention: 72 hours, another duration, or until the application truncates them", () => {
+  it("sets segment retention: none, a duration, or until the application truncates them", () => {
     const hour = 3_600_000_000;
-    expect(retentionOf("")).to.deep.equal({ span: 72 * hour, truncatedOnly: false });
-    expect(retentionOf("logSegmentRetentionHours=5")).to.deep.equal({ span: 5 * hour, truncatedOnly: false });
+    expect(retentionOf("")).to.deep.equal({ span: undefined, truncatedOnly: false, expiresIdle: true });
+    expect(loadProxySettings("conf/write_proxy.conf", {}).streams.retention).to.deep.equal(retentionOf(""));
+    expect(retentionOf("logSegmentRetentionHours=5")).to.deep.equal({
+      span: 5 * hour,
+      truncatedOnly: false,
+      expiresIdle: true,
+    });
     expect(retentionOf("logSegmentRetentionHours=0").span).to.equal(undefined);
     expect(retentionOf("explicitTruncationByApp=true").truncatedOnly).to.equal(true);
     expect(retentionOf("logSegmentRetentionHours=-1").span).to.equal(undefined);
@@ -28,7 +33,13 @@ describe("the configuration of a write proxy", () => {
     expect(() => load("logSegmentRetentionBytes=1\nexplicitTruncationByApp=true")).to.throw(
       "only truncation",
     );
-    expect(() => load("expireIdleStreams=true\nidleStreamTimeoutSeconds=0")).to.throw("never released");
+  });
+
+  it("completes the segment of a quiet stream within the retention time", () => {
+    const neverCompleted = "idleStreamTimeoutSeconds=0\nlogSegmentRollingMinutes=0";
+    const { streams, limits } = load(`${neverCompleted}\nlogSegmentRetentionHours=1`);
+    expect([streams.segmentSpan, limits.idleTimeout]).to.deep.equal([3_600e6, 3_600e6]);
+    expect(load(neverCompleted).limits.idleTimeout).to.equal(undefined);
   });
 
   it("listens on a non-loopback address only with TLS or allowInsecure", () => {

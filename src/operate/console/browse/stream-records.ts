@@ -39,9 +39,9 @@ export class StreamRecords {
     return undefined;
   }
 
-  private async *between(segment: number, from: number, to: number): AsyncGenerator<StreamRecord> {
-    for await (const record of this.forward({ segment, entryId: from, slot: 0 })) {
-      if (record.dlsn.segment > segment || record.dlsn.entryId >= to) return;
+  private async *between(from: Dlsn, to: number): AsyncGenerator<StreamRecord> {
+    for await (const record of this.forward(from)) {
+      if (record.dlsn.segment > from.segment || record.dlsn.entryId >= to) return;
       yield record;
     }
   }
@@ -57,12 +57,17 @@ export class StreamRecords {
       if (segment?.truncation === "truncated") return;
       const stored = sequence === last.segment ? last.entryId : (segment?.completed?.lastEntryId ?? -1);
       const end = 1 + (sequence === start.segment ? Math.min(stored, start.entryId) : stored);
+      const first = segment?.minActive ?? { entryId: 0, slot: 0 };
       const entries: Readable<StreamRecord> = {
-        between: (from, to) => this.between(sequence, from, to),
+        between: (from, to) =>
+          this.between(
+            { segment: sequence, entryId: from, slot: from === first.entryId ? first.slot : 0 },
+            to,
+          ),
         bytesOf: ({ data }) => data.length + recordOverheadBytes,
       };
       for await (const record of backwards(entries, {
-        first: Math.max(0, segment?.minActive.entryId ?? 0),
+        first: Math.max(0, first.entryId),
         end,
       }))
         if (compareDlsn(record.dlsn, start) <= 0) yield record;

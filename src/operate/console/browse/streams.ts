@@ -1,8 +1,9 @@
 import { compareDlsn } from "../../../core/stream/dlsn.ts";
+import { StreamFault } from "../../../core/stream/fault.ts";
 import { sequenceOfName } from "../../../core/stream/segment.ts";
 import { partition } from "../../../core/stream/stream-name.ts";
 import { CommandFault } from "../../../prod/base/command-fault.ts";
-import { parseDlsn } from "../../../prod/index.ts";
+import { formatDlsn, parseDlsn } from "../../../prod/index.ts";
 import { checkName } from "../../../prod/stream/stream-input.ts";
 import type { Namespace } from "../../inspect/snapshot.ts";
 import type { Cell, Page, RichCell, Table, TailEvent } from "../../page/api.ts";
@@ -135,7 +136,14 @@ export async function recordPage(visit: Visit): Promise<Page> {
   const { name, records } = await streamOf(visit);
   const { position = "" } = visit.query;
   const dlsn = parseDlsn(position);
-  const record = await records.first(dlsn);
+  const record = await records.first(dlsn).catch((error: unknown) => {
+    if (error instanceof StreamFault && error.code === "records-deleted")
+      throw new CommandFault(
+        "no-such-record",
+        `The stream ${name} has no record at ${position}: its oldest position is ${formatDlsn(error.oldest ?? dlsn)}.`,
+      );
+    throw error;
+  });
   if (record === undefined || compareDlsn(record.dlsn, dlsn) !== 0)
     throw new CommandFault("no-such-record", `The stream ${name} has no record at ${position}.`);
   const { txid, data } = record;

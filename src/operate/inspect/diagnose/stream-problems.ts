@@ -117,7 +117,7 @@ export function* namespaceProblems(
     yield note(
       "beyond-retention",
       `Expired records remain in ${counted(overdue.count, "stream")} of ${path}, such as ${listed(overdue.examples)}.`,
-      "To delete them, set expireIdleStreams=true on the write proxies. To keep them, raise logSegmentRetentionHours.",
+      "To delete them, remove expireIdleStreams=false from the write proxies. To keep them, raise logSegmentRetentionHours.",
     );
   // Such a proxy keeps its session, so no other takes over its streams.
   for (const proxy of servers.filter(rejectsConnections)) {

@@ -2,7 +2,7 @@ import type { Task } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { driftMax } from "../../engine/wrong-clocks.ts";
 import { DirectWriters } from "./direct-writers.ts";
-import { type StreamModel, startOf } from "./stream-model.ts";
+import type { StreamModel } from "./stream-model.ts";
 import type { StreamProcess, Target } from "./stream-process.ts";
 import { CheckedReader } from "./stream-readers.ts";
 import { plans } from "./stream-settings.ts";
@@ -61,8 +61,7 @@ export class FinalChecks {
     // No later write recovers what this writer leaves unconfirmed.
     if (plan.weight === 0)
       yield* this.until(model, "no record is accepted", () => direct.write(target, "die"));
-    const read = (): Task<boolean> =>
-      new CheckedReader(process, model, { dlsn: startOf(1) }, false).readFor(readTimeout);
+    const read = (): Task<boolean> => new CheckedReader(process, model, "start", false).readFor(readTimeout);
     if (!model.isEnded) yield* this.until(model, "a read without follow does not end", read);
     else yield* read();
     this.steps.delete(model.name);

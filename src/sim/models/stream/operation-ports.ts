@@ -32,9 +32,11 @@ export class OperationPorts implements StreamPorts {
     const read: StreamStore["read"] = (stream, watch) => this.list(store, stream, watch);
     const readCurrent: StreamStore["readCurrent"] = (task) => this.call(store.readCurrent(task));
     const isRestored: StreamStore["isRestored"] = (stream) => this.call(store.isRestored(stream));
+    const lastForgotten: StreamStore["lastForgotten"] = (stream) => this.call(store.lastForgotten(stream));
     this.store = Object.assign(Object.create(store) as StreamStore, {
       isLocked,
       isRestored,
+      lastForgotten,
       read,
       readCurrent,
     });

@@ -14,20 +14,24 @@ export class ReadCheck {
   /** The index of the first record that may be delivered, and of the first that may not be skipped. */
   private earliest: number;
   private next: number;
+  /** Whether the read must fail rather than skip a deleted record: it began at a position, or has delivered one. */
+  private isPositioned: boolean;
   last: ModelRecord | undefined;
 
-  constructor(model: StreamModel, from: ReadFrom, visible: number) {
+  /** @param maySkipDeleted whether it is a scan, which omits the records that were deleted before it began. */
+  constructor(model: StreamModel, from: ReadFrom, visible: number, maySkipDeleted = false) {
+    this.isPositioned = !maySkipDeleted && typeof from === "object" && "dlsn" in from;
     this.model = model;
     this.from = from;
     this.hiddenBefore = model.hiddenBefore;
     this.visible = visible;
     this.earliest = from === "end" ? visible : from === "last" ? visible - 1 : 0;
-    this.next = typeof from === "string" ? Number.POSITIVE_INFINITY : 0;
+    this.next = from === "last" || from === "end" ? Number.POSITIVE_INFINITY : 0;
   }
 
   /** The reader has determined where the stream ends now. */
   positioned(): void {
-    if (typeof this.from !== "string" || this.last !== undefined) return;
+    if ((this.from !== "last" && this.from !== "end") || this.last !== undefined) return;
     this.next = Math.max(0, this.model.stored - (this.from === "last" ? 1 : 0));
   }
 
@@ -45,7 +49,8 @@ export class ReadCheck {
   /** The first record among the first `count` that is due, and has not been delivered. */
   missing(count: number): ModelRecord | undefined {
     const { records, hiddenBefore } = this.model;
-    for (let index = Math.max(this.next, this.model.indexOf(hiddenBefore)); index < count; index++) {
+    const first = this.isPositioned ? this.next : Math.max(this.next, this.model.indexOf(hiddenBefore));
+    for (let index = first; index < count; index++) {
       const record = records[index];
       if (record !== undefined && this.isWanted(record)) return record;
     }
@@ -73,9 +78,34 @@ export class ReadCheck {
     if (compare(dlsn, this.hiddenBefore) < 0)
       model.failAt(record, "truncation-is-exact", `was truncated, and is delivered by ${this.description}`);
     this.last = record;
+    this.isPositioned = true;
     this.next = record.index + 1;
     this.earliest = this.next;
     return record;
+  }
+
+  /** The read has failed with `records-deleted`. */
+  overtaken(oldest: Dlsn | undefined): void {
+    const { model, description } = this;
+    if (
+      oldest === undefined ||
+      compare(oldest, model.hiddenBefore) > 0 ||
+      compare(oldest, this.hiddenBefore) < 0
+    )
+      return model.fail(
+        "readers-agree",
+        `${description} names ${oldest && positionText(oldest)} as the oldest position`,
+      );
+    const hidden = model.indexOf(model.hiddenBefore);
+    // Without a record, it is not known where a read that began at no position has begun.
+    const isJustified = this.isPositioned
+      ? this.missing(hidden) !== undefined
+      : compare(model.hiddenBefore, this.hiddenBefore) > 0;
+    if (!isJustified && !model.isEnded)
+      model.fail(
+        "readers-agree",
+        `${description} fails with records-deleted, although it has missed no record`,
+      );
   }
 
   /** The read has ended without a fault. @param count how many records it must have reached. */

@@ -13,6 +13,7 @@ import { StreamStore } from "../../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../../core/stream/stream-writer.ts";
 import { takeOver } from "../../../core/stream/takeover.ts";
 import { inject } from "../../engine/hook.ts";
+import { DelayedTransaction } from "./delayed-transaction.ts";
 import { bytesOf, segmentNodeName } from "./stream-formats.ts";
 import { startOf } from "./stream-model.ts";
 import { attempt, type StreamProcess } from "./stream-process.ts";
@@ -73,6 +74,7 @@ export class StreamAdmin {
       refusals,
       () => this.restoreStaleStream(),
       () => this.replaceStream(),
+      () => this.delayChange(),
     ])();
     if (process.draw(2) === 0) yield* this.list();
     this.activity = undefined;
@@ -246,7 +248,7 @@ export class StreamAdmin {
       return yield* this.delete(scratch);
     // If idle streams expire, a follower may find no segment, and wait forever.
     const follow = process.draw(2) === 0 && process.run.settings.config.retention.expiresIdle !== true;
-    const reader = new StreamReader(process, scratch, { dlsn: startOf(1) }, { follow });
+    const reader = new StreamReader(process, scratch, "start", { follow });
     const first = yield* attempt(scratch, reader.next());
     const { settings } = process.run;
     // The segments are new, although a writer whose clock is ahead finds their completion times old.
@@ -258,6 +260,47 @@ export class StreamAdmin {
     if (hasUnread && (yield* attempt(scratch, reader.next())) === undefined)
       this.expect(scratch, "the result of its predecessor's reader", "the end", "no-such-stream");
     reader.close();
+    yield* this.delete(scratch);
+  }
+
+  /**
+   * An accident: a transaction is delayed while its stream is deleted, created again, and brought to the same names and
+   * versions. It must not commit.
+   */
+  private *delayChange(): Task<void> {
+    const { process } = this;
+    const { clock, ledgers, run } = process;
+    const change = process.pick(["reserves", "starts", "truncates", "forgets", "deletes"] as const);
+    const { config } = run.settings;
+    const admin = this;
+    function* prepare(): Task<void> {
+      if (change !== "deletes") yield* admin.writeSegments([0, 0]);
+      if (change === "forgets") yield* truncateStream(process, scratch, startOf(2));
+    }
+    const delayed = new DelayedTransaction(process.metadata, change === "starts" ? 1 : 0);
+    const ports = { clock, ledgers, store: new StreamStore(delayed.metadata, namespace) };
+    function* stale(): Task<unknown> {
+      if (change === "truncates") return yield* truncateStream(ports, scratch, startOf(2));
+      if (change === "forgets")
+        return yield* removeExpired(ports, scratch, { span: undefined, truncatedOnly: true });
+      if (change === "deletes") return yield* deleteStream(ports, scratch);
+      const writer = yield* wait<StreamWriter>((done) => StreamWriter.open(ports, scratch, config, done));
+      return yield* wait((done) => writer.append(bytesOf("r"), 1n, done));
+    }
+    const create = () => this.retried(scratch, "creates", () => process.store.create(scratch));
+    yield* create();
+    if (
+      (yield* attempt(scratch, prepare())) === undefined &&
+      (yield* delayed.start(attempt(scratch, stale())))
+    ) {
+      yield* this.delete(scratch);
+      yield* create();
+      yield* attempt(scratch, prepare());
+      if (change === "starts") yield* attempt(scratch, this.abandonLedger(scratch));
+      run.world.world.count("stream-change-delayed");
+      const what = `the commit of a transaction that ${change}, and was meant for its predecessor,`;
+      this.expect(scratch, what, yield* delayed.release(), false);
+    }
     yield* this.delete(scratch);
   }
 

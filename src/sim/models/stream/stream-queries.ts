@@ -34,14 +34,14 @@ export function* query(process: StreamProcess): Task<void> {
     model.hiddenBefore !== hiddenBefore ||
     newest?.entries.length === 0 ||
     model.segmentsStarted !== segmentsStarted;
-  hasFailed(model, result, mayBeDeleted ? ["stream-taken", "damaged"] : []);
+  hasFailed(model, result, mayBeDeleted ? ["stream-taken", "damaged", "records-deleted"] : []);
 }
 
 function* scan(process: StreamProcess, model: StreamModel, ports: StreamPorts): Task<void> {
   const from = pickScanStart(process, model);
-  const check = new ReadCheck(model, from, model.confirmed);
+  const check = new ReadCheck(model, from, model.confirmed, true);
   let callsLeft = process.pick([1, 3, 1_000]);
-  yield* scanStream(ports, yield* segmentsOf(process, model), from, function* (records) {
+  yield* scanStream(ports, model.name, yield* segmentsOf(process, model), from, function* (records) {
     if (callsLeft === 0) model.fail("readers-agree", "a scan continues after it was stopped");
     for (const one of records) {
       const record = check.deliver(one);

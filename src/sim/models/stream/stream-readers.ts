@@ -26,14 +26,24 @@ export function pickScanStart(process: StreamProcess, model: StreamModel): ScanF
 
 export function pickStart(process: StreamProcess, model: StreamModel): ReadFrom {
   return (
-    process.pick<ReadFrom | undefined>(["last", "last", "end", undefined, undefined, undefined]) ??
-    pickScanStart(process, model)
+    process.pick<ReadFrom | undefined>([
+      "start",
+      "last",
+      "last",
+      "end",
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+    ]) ?? pickScanStart(process, model)
   );
 }
 
 /** One `StreamReader`, whose records are checked. */
 export class CheckedReader {
   readonly check: ReadCheck;
+  /** Where the stream begins, if the reader has failed because its next record was deleted. */
+  oldest: Dlsn | undefined;
   private readonly process: StreamProcess;
   private readonly model: StreamModel;
   private readonly ports: OperationPorts;
@@ -107,7 +117,14 @@ export class CheckedReader {
       if (this.isClosed && records !== undefined)
         model.fail("readers-agree", `${check.description} continues after it was closed`);
       if (this.isClosed || model.isDeleted) return false;
-      if (hasFailed(model, records, follow && model.isEnded ? ["end-of-stream"] : [])) {
+      if (
+        hasFailed(model, records, ["records-deleted", ...(follow && model.isEnded ? ["end-of-stream"] : [])])
+      ) {
+        if (records.code === "records-deleted") {
+          process.run.world.world.count("stream-reader-overtaken");
+          check.overtaken(records.oldest);
+          this.oldest = records.oldest;
+        }
         if (records.code === "end-of-stream") check.end(model.records.length);
         const { beforeRetry } = this;
         if (records.code !== "unavailable" || beforeRetry === undefined || process.run.isFinished)
@@ -124,7 +141,9 @@ export class CheckedReader {
       }
       if (!follow && countMax === Number.POSITIVE_INFINITY)
         countMax =
-          typeof this.from === "string" ? this.countAfterOne(records[0]?.dlsn) : model.records.length;
+          this.from === "last" || this.from === "end"
+            ? this.countAfterOne(records[0]?.dlsn)
+            : model.records.length;
       for (const one of records) {
         const record = check.deliver(one);
         if (record !== undefined && record.index >= countMax)
@@ -168,7 +187,7 @@ export class CheckedReader {
   }
 }
 
-/** Tails one stream. After a fault, it resumes after the last record that it read. */
+/** Tails one stream. After a fault, it resumes after the last record that it read, or at the oldest position. */
 export class StreamFollower {
   private readonly model: StreamModel;
   private readonly process: StreamProcess;
@@ -197,6 +216,7 @@ export class StreamFollower {
       this.reader.end();
       const last = this.reader.check.last?.dlsn;
       if (last !== undefined) from = { dlsn: { ...last, slot: last.slot + 1 } };
+      if (this.reader.oldest !== undefined) from = { dlsn: this.reader.oldest };
     }
   }
 }

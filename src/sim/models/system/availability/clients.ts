@@ -90,7 +90,8 @@ export function useNamespace(clients: MetadataClients): Metadata {
       if ((yield* meter.measure("stream creation", 3, store.create("s", `${tokens++}`))) !== isNew)
         meter.fail(`the creation of ${isNew ? "a new" : "an existing"} stream returned ${!isNew}`);
     yield* meter.measure("stream listing", 2, store.list());
-    if (!(yield* meter.measure("stream removal", 4, store.remove("s"))))
+    const creation = yield* meter.measure("stream lookup", 1, store.creation("s"));
+    if (!(yield* meter.measure("stream removal", 6, store.remove("s", creation))))
       meter.fail("a removal denied its own effect");
   });
   return metadata;

@@ -4,7 +4,7 @@ import { forEachConcurrently, type Task, wait } from "../../../../core/base/task
 import type { LedgerReader } from "../../../../core/ledger/client/ledger-reader.ts";
 import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-codec.ts";
 import type { Entry } from "../../../../core/ledger/protocol/entry.ts";
-import { type Dlsn, firstDlsn } from "../../../../core/stream/dlsn.ts";
+import type { Dlsn } from "../../../../core/stream/dlsn.ts";
 import { StreamFault } from "../../../../core/stream/fault.ts";
 import type { StreamPorts } from "../../../../core/stream/stream-ports.ts";
 import { type ReadRecord, StreamReader } from "../../../../core/stream/stream-reader.ts";
@@ -133,7 +133,7 @@ export class ExpectedBackup {
 
   private *checkStream(ports: StreamPorts, { model, hiddenBefore, records }: ExpectedStream): Task<void> {
     const fail = (what: string): void => this.fail(`stream ${model.name}`, `after the restore, ${what}`);
-    const reader = new StreamReader(ports, model.name, { dlsn: firstDlsn }, { follow: false });
+    const reader = new StreamReader(ports, model.name, "start", { follow: false });
     const found: ReadRecord[] = [];
     try {
       for (let some = yield* reader.next(); some !== undefined; some = yield* reader.next())
@@ -179,6 +179,8 @@ function* canResume(ports: StreamPorts, stream: string, saved: Dlsn): Task<boole
     return true;
   } catch (error) {
     if (error instanceof StreamFault && error.code === "bad-arguments") return false;
+    // The position is in the stream, although the records after it have expired.
+    if (error instanceof StreamFault && error.code === "records-deleted") return true;
     throw error;
   } finally {
     reader.close();

@@ -1,6 +1,5 @@
 import { second } from "../../../../../core/base/units.ts";
 import type { Address } from "../../../../../core/io/network.ts";
-import { firstDlsn } from "../../../../../core/stream/dlsn.ts";
 import { ProxyClient } from "../../../../../core/stream/proxy-client.ts";
 import { ProxySession } from "../../../../../core/stream/proxy-session.ts";
 import { recordBytesMax } from "../../../../../core/stream/record.ts";
@@ -68,7 +67,7 @@ export const loadedStreams: CreateLoadedService = (world, { isShared }) => {
       const ports = portsOf(host);
       const marks: Mark[] = [];
       for (const stream of streams) {
-        const reader = new StreamReader(ports, stream, { dlsn: firstDlsn }, { follow: false });
+        const reader = new StreamReader(ports, stream, "start", { follow: false });
         for (let records = yield* reader.next(); records?.length; records = yield* reader.next())
           for (const { payload } of records) marks.push(...marksIn(payload));
         reader.close();
