@@ -197,40 +197,56 @@ const watchTypes: { readonly [type: number]: readonly [kinds: readonly WatchKind
   5: [kinds, watchModes.recursive],
 };
 
-function checkWatches({ watches, watcher }: ReadContext, r: ByteReader, remove: boolean): ErrorCode {
+function checkWatches(context: ReadContext, r: ByteReader, remove: boolean): ErrorCode {
+  const { watches, watcher } = context;
   const { path, type } = pathType.get(r);
   const requested = watchTypes[type];
   if (path === null || requested === undefined) return errors.marshalling;
   const [selectedKinds, selectedModes] = requested;
-  const found = selectedKinds.filter((kind) => watches.has(kind, path, watcher, selectedModes));
-  if (remove) for (const kind of found) watches.remove(kind, path, watcher, selectedModes);
-  return found.length === 0 ? errors.noWatcher : errors.ok;
+  // A change consumes a one-time watch even if it is not reported, so the watch's absence would reveal it.
+  const visible = isHidden(context, path) ? selectedModes & ~watchModes.once : selectedModes;
+  const isFound = selectedKinds.some((kind) => watches.has(kind, path, watcher, visible));
+  if (remove) for (const kind of selectedKinds) watches.remove(kind, path, watcher, selectedModes);
+  return isFound ? errors.ok : errors.noWatcher;
+}
+
+/** Whether the znode exists, and the client may not read it. Any client can find out that a znode is missing. */
+function isHidden({ tree, identities }: ReadContext, path: string): boolean {
+  const znode = tree.get(path);
+  return znode !== undefined && !permits(znode.acl, permissions.read, identities);
 }
 
 /**
- * Restores a reconnected client's watches. Those that it missed since its last seen zxid fire immediately.
+ * Restores a reconnected client's watches. Those that it missed since its last seen zxid fire immediately, if the
+ * client may read the znode. Otherwise the watch is set as if nothing had changed.
  */
-function restoreWatches({ tree, ensemble, watches, watcher }: ReadContext, requested: SetWatches): ErrorCode {
-  const missed = (type: EventType, path: string | null): void => watcher.event(type, path ?? "", -1);
+function restoreWatches(context: ReadContext, requested: SetWatches): ErrorCode {
+  const { tree, ensemble, watches, watcher } = context;
+  const restore = (kind: WatchKind, path: string, missed: EventType | undefined): void => {
+    if (missed === undefined || isHidden(context, path)) watches.add(kind, path, watcher);
+    else watcher.event(missed, path, -1);
+  };
   const since = requested.relativeZxid;
-  for (const path of requested.dataWatches ?? []) {
-    const znode = tree.get(path ?? "");
-    if (znode === undefined) missed(eventTypes.deleted, path);
-    else if (znode.mzxid > since) missed(eventTypes.dataChanged, path);
-    else if (path === configPath && ensemble.mayHaveChangedSince(since)) missed(eventTypes.dataChanged, path);
-    else watches.add("data", path ?? "", watcher);
+  for (const path of named(requested.dataWatches)) {
+    const znode = tree.get(path);
+    if (znode === undefined) restore("data", path, eventTypes.deleted);
+    else if (znode.mzxid > since) restore("data", path, eventTypes.dataChanged);
+    else if (path === configPath && ensemble.mayHaveChangedSince(since))
+      restore("data", path, eventTypes.dataChanged);
+    else restore("data", path, undefined);
   }
-  for (const path of requested.existWatches ?? []) {
-    if (tree.get(path ?? "") !== undefined) missed(eventTypes.created, path);
-    else watches.add("data", path ?? "", watcher);
-  }
-  for (const path of requested.childWatches ?? []) {
-    const znode = tree.get(path ?? "");
-    if (znode === undefined) missed(eventTypes.deleted, path);
-    else if (znode.pzxid > since) missed(eventTypes.childrenChanged, path);
-    else watches.add("children", path ?? "", watcher);
+  for (const path of named(requested.existWatches))
+    restore("data", path, tree.get(path) === undefined ? undefined : eventTypes.created);
+  for (const path of named(requested.childWatches)) {
+    const znode = tree.get(path);
+    if (znode === undefined) restore("children", path, eventTypes.deleted);
+    else restore("children", path, znode.pzxid > since ? eventTypes.childrenChanged : undefined);
   }
   return errors.ok;
+}
+
+function named(list: SetWatches["dataWatches"]): readonly string[] {
+  return (list ?? []).map((path) => path ?? "");
 }
 
 function restoreAllWatches(context: ReadContext, r: ByteReader): ErrorCode {

@@ -137,6 +137,17 @@ const flagsOf = {
   createContainer: fc.constantFrom(container, container, persistent, persistentSequential),
 };
 
+const hidingAcls = [
+  "ann alone",
+  "read by bob, admin by ann",
+  "its users",
+  "read by its users, write and create by all",
+  "nothing for all",
+];
+
+/** Whether a request may keep a client from reading a znode. */
+export const hidesZnode = ({ text }: Request): boolean => hidingAcls.some((name) => text.includes(name));
+
 const creates = fc
   .constantFrom("create", "create", "create", "create2", "createContainer")
   .chain((operation) =>
@@ -296,6 +307,8 @@ function restoring(
       for (const kind of ["lasting", "recursive"]) pathVector.put(w, put(kind));
   });
 }
+
+export const restoringNothing: Request = restoring("setWatches", {});
 
 /**
  * What one client may send at any time, and the watches that it sets again when it is back. Its watches either fire once or

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import type { Action, Turn } from "./player.ts";
-import { auths, type Manner, watchingOn, watchingOnce } from "./requests.ts";
+import { auths, hidesZnode, type Manner, restoringNothing, watchingOn, watchingOnce } from "./requests.ts";
 
 function actionsOf({ requests, restored }: Manner): fc.Arbitrary<Action> {
   const lost = fc.constantFrom("break" as const, "break" as const, "take over" as const);
@@ -28,13 +28,34 @@ function turnText({ client, actions: all }: Turn): string {
   return all.map((action) => `\n  client ${client}: ${textOf(action)}`).join("");
 }
 
-/** A sequence of what three clients do, one after the other. A report shows it line by line. */
-export const turns: fc.Arbitrary<Turn[]> = fc.array(
-  fc
-    .oneof(
-      { weight: 2, arbitrary: turnsOf(fc.nat(1), watchingOnce) },
-      { weight: 1, arbitrary: turnsOf(fc.constant(2), watchingOn) },
-    )
-    .map((turn) => ({ ...turn, [fc.toStringMethod]: () => turnText(turn) })),
-  { minLength: 1, maxLength: 10, size: "max" },
+/** The client whose watches are persistent. */
+const lasting = 2;
+
+/**
+ * ZooKeeper 3.9.3 restores and checks one-time watches whatever the ACL, and we do not. So a sequence either hides no
+ * znode, or does neither.
+ */
+function comparable(turn: Turn, hides: boolean): Turn {
+  const actions = turn.actions.flatMap((action): Action[] => {
+    if (action.kind === "close") return [action];
+    if (!hides) return hidesZnode(action.request) ? [] : [action];
+    if (turn.client === lasting) return [action];
+    if (action.kind !== "ask") return [{ ...action, request: restoringNothing }];
+    return ["checkWatches", "removeWatches"].includes(action.request.operation) ? [] : [action];
+  });
+  return { ...turn, actions };
+}
+
+const anyTurn = fc.oneof(
+  { weight: 2, arbitrary: turnsOf(fc.nat(1), watchingOnce) },
+  { weight: 1, arbitrary: turnsOf(fc.constant(lasting), watchingOn) },
 );
+
+/** A sequence of what three clients do, one after the other. A report shows it line by line. */
+export const turns: fc.Arbitrary<Turn[]> = fc
+  .tuple(fc.array(anyTurn, { minLength: 1, maxLength: 10, size: "max" }), fc.boolean())
+  .map(([all, hides]) =>
+    all
+      .map((one) => comparable(one, hides))
+      .map((turn) => ({ ...turn, [fc.toStringMethod]: () => turnText(turn) })),
+  );

@@ -72,17 +72,22 @@ export function read(request: Request, by: Reader): Result {
     case "removeWatches": {
       const { op, path, type } = request;
       if (path === null || type < 1 || type > 5) return codes.marshalling;
-      return by.watches.check(path, type, op === "removeWatches") ? [] : codes.noWatcher;
+      return by.watches.check(path, type, op === "removeWatches", mayRead(path, by)) ? [] : codes.noWatcher;
     }
     case "setWatches":
     case "setWatches2":
-      for (const event of by.watches.restore(request, by.znodes, by.config)) by.notify(event);
+      for (const event of by.watches.restore(request, by.znodes, by.config, (path) => mayRead(path, by)))
+        by.notify(event);
       return [];
     case "sync":
       return [["path", "text", request.path]];
     default:
       return [];
   }
+}
+
+function mayRead(path: string, by: Reader): boolean {
+  return withZnode(path, may.read, by, () => []) !== codes.noAuth;
 }
 
 function withZnode(

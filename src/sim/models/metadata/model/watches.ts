@@ -30,15 +30,18 @@ export class ModelWatches {
     if (mode === "persistent") this.add("children", path, mode);
   }
 
-  /** @param type of checkWatches, from 1 to 5. @returns whether there is such a watch. */
-  check(path: string, type: number, removes: boolean): boolean {
+  /**
+   * @param type of checkWatches, from 1 to 5.
+   * @returns whether there is such a watch. A one-time watch counts only if the client may read the znode.
+   */
+  check(path: string, type: number, removes: boolean, mayRead: boolean): boolean {
     const tables = [[this.children], [this.data]][type - 1] ?? [this.data, this.children];
     const selected = [["once"], ["once"], undefined, ["persistent"], ["recursive"]][type - 1];
     let isFound = false;
     for (const table of tables) {
       const modes = table.get(path) ?? new Set<Mode>();
       const matching = [...modes].filter((mode) => selected?.includes(mode) ?? true);
-      isFound ||= matching.length > 0;
+      isFound ||= matching.some((mode) => mayRead || mode !== "once");
       if (removes) for (const mode of matching) modes.delete(mode);
       if (modes.size === 0) table.delete(path);
     }
@@ -52,11 +55,16 @@ export class ModelWatches {
     return tables.filter((table) => consume(table, path) || isCovered(table, path)).length > 0;
   }
 
-  /** @returns the events that the client has missed. Their watches are not set. */
-  restore(request: SetWatches, znodes: Znodes, { changedAt }: ModelConfig): Omit<Trigger, "acl">[] {
+  /** @returns the events that the client has missed, and may see. Their watches are not set. */
+  restore(
+    request: SetWatches,
+    znodes: Znodes,
+    { changedAt }: ModelConfig,
+    mayRead: (path: string) => boolean,
+  ): Omit<Trigger, "acl">[] {
     const missed: Omit<Trigger, "acl">[] = [];
     const restore = (kind: "data" | "children", path: string, type: Trigger["type"] | false): void => {
-      if (type === false) this.add(kind, path);
+      if (type === false || !mayRead(path)) this.add(kind, path);
       else missed.push({ type, path });
     };
     for (const path of request.data) {
