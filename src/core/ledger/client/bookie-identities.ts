@@ -36,9 +36,9 @@ const lookupTimeout: Micros = second;
  * while the registrations assign its address to the wanted bookie and to no other.
  */
 export class BookieIdentities {
+  readonly registrations: Registrations;
   private readonly ports: IdentityPorts;
   private readonly root: string;
-  private readonly registrations: Registrations;
   /** The connections that rely on the registrations. */
   private readonly unconfirmed = new Map<BookieId, Candidate>();
   /** Never changes once it is known: ledger ids mean something else in any other cluster. */

@@ -134,6 +134,7 @@ export class Bookies {
     beside: readonly BookieId[],
   ): Task<readonly BookieId[]> {
     const writable = yield* wait(this.listWritable);
+    yield* this.identities.registrations.update();
     const candidates = writable.filter((id) => !excluded.has(id));
     if (candidates.length < count) {
       const others = excluded.size === 0 ? "" : `, excluding ${excluded.size} that failed or are in use`;
@@ -148,7 +149,14 @@ export class Bookies {
   /** Like `pick`, among these candidates. */
   choose(candidates: readonly BookieId[], count: number, beside: readonly BookieId[]): readonly BookieId[] {
     const nextRandom = (): number => this.ports.random.draw("ledger.placement", this.draws++);
-    return chooseBookies(candidates, { count, beside, isSuspect: (id) => this.isSuspect(id), nextRandom });
+    const addressOf = (id: BookieId): string | undefined => this.identities.registrations.addressOf(id);
+    return chooseBookies(candidates, {
+      count,
+      beside,
+      isSuspect: (id) => this.isSuspect(id),
+      addressOf,
+      nextRandom,
+    });
   }
 
   get isClosed(): boolean {

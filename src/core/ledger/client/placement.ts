@@ -6,6 +6,8 @@ export interface Placement {
   /** Bookies of the same ensemble that are already chosen. */
   readonly beside: readonly BookieId[];
   readonly isSuspect: (id: BookieId) => boolean;
+  /** Where the bookie is registered, if that is known. Its id need not be an address. */
+  readonly addressOf: (id: BookieId) => string | undefined;
   /** Returns a random integer in [0, 2^32). */
   readonly nextRandom: () => number;
 }
@@ -16,8 +18,9 @@ export interface Placement {
  */
 export function chooseBookies(
   candidates: readonly BookieId[],
-  { count, beside, isSuspect, nextRandom }: Placement,
+  { count, beside, isSuspect, addressOf, nextRandom }: Placement,
 ): readonly BookieId[] {
+  const hostOf = (id: BookieId): string => withoutPort(addressOf(id) ?? id);
   const left = [...candidates];
   const chosen: BookieId[] = [];
   const hosts = new Set(beside.map(hostOf));
@@ -57,8 +60,6 @@ export function arrangeEnsemble(
   return hasAckQuorums(quorums, isPresent) ? ensemble : undefined;
 }
 
-/** A bookie whose id is not an address counts as a separate host. */
-function hostOf(id: BookieId): string {
-  const at = id.lastIndexOf(":");
-  return at > 0 ? id.slice(0, at) : id;
+function withoutPort(address: string): string {
+  return address.replace(/:\d+$/, "").toLowerCase();
 }

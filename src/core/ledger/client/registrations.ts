@@ -1,5 +1,5 @@
 import { LogError } from "../../base/errors.ts";
-import { forEachConcurrently, runTask, type Task } from "../../base/task.ts";
+import { forEachConcurrently, runTask, type Task, wait } from "../../base/task.ts";
 import { isMetadataFault, type Metadata, MetadataFault } from "../../io/metadata.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { addressOf, bookieIds, confirmsIdentity, readRegistration } from "../metadata/registration.ts";
@@ -30,8 +30,10 @@ export class Registrations {
   private readonly lastAddresses = new Map<BookieId, string>();
   private readonly watchedPaths = new Set<string>();
   /** The callers of `refresh` that wait for the next read. */
-  private waiting: (() => void)[] = [];
+  private waiting: ((fault: MetadataFault | undefined) => void)[] = [];
   private isReading = false;
+  /** Counts the changes of the registrations that a watch has reported, and those that a complete read has seen. */
+  private readonly changes = { reported: 0, seen: -1 };
 
   /** @param changed is called when the result of the last `refresh` may be out of date. */
   constructor(metadata: Metadata, root: string, changed: () => void) {
@@ -79,9 +81,18 @@ export class Registrations {
   }
 
   /** Reads all registrations. @param done is called when a read that began after this call has ended or failed. */
-  refresh(done: () => void): void {
+  refresh(done: (fault: MetadataFault | undefined) => void): void {
     this.waiting.push(done);
     this.readForWaiting();
+  }
+
+  /** Reads all registrations, unless none has changed since. @throws MetadataFault */
+  *update(): Task<void> {
+    if (this.changes.seen === this.changes.reported) return;
+    const fault = yield* wait<MetadataFault | undefined>((done) =>
+      this.refresh((found) => done(undefined, found)),
+    );
+    if (fault !== undefined && fault.code !== "not-authorised") throw fault;
   }
 
   private readForWaiting(): void {
@@ -92,17 +103,19 @@ export class Registrations {
     runTask(this.readAll(), (error) => {
       if (error !== undefined && !(error instanceof MetadataFault)) throw error;
       this.isReading = false;
-      for (const done of waiting) done();
+      for (const done of waiting) done(error);
       this.readForWaiting();
     });
   }
 
   private *readAll(): Task<void> {
+    const { reported } = this.changes;
     const { writable, readOnly } = yield* bookieIds({ children: this.watchChildren }, this.root);
     const listed = new Set([...writable, ...readOnly]);
     for (const id of this.current.keys()) if (!listed.has(id)) this.current.delete(id);
     yield* forEachConcurrently([...listed], readsInFlightMax, (id) => this.read(id));
     this.isComplete = true;
+    this.changes.seen = reported;
   }
 
   /** Keeps one watch per path, however often it is read. */
@@ -117,6 +130,7 @@ export class Registrations {
       },
       () => {
         this.watchedPaths.delete(path);
+        this.changes.reported += 1;
         this.changed();
       },
     );
