@@ -46,6 +46,21 @@ function decommissionAndErase({ cluster, host }: ReturnType<typeof recovered>): 
   host.restartWithNewDisk();
 }
 
+/** Adds a bookie, fences a writer on it, stops all bookies, and restores metadata from before it joined. */
+function restoreWithoutItsCookie(cluster: Cluster) {
+  const [backup, others] = [cluster.ensemble.copy(), [...cluster.bookies]];
+  const host = cluster.addBookie({ collectInterval });
+  awaitReady(cluster, host);
+  cluster.pass(30 * second);
+  let writer = cluster.create(single);
+  while (!namesBookie(cluster.stored(writer.ledgerId), host.id)) writer = cluster.create(single);
+  cluster.call((done) => cluster.client.open(writer.ledgerId, { password, recover: true }, done));
+  for (const bookie of cluster.bookies.splice(0)) bookie.kill();
+  cluster.switchTo(backup);
+  cluster.pass(rounds);
+  return { host, writer, others };
+}
+
 /** As a server does for an ACL, it denies `exists` too. */
 function deny({ metadata }: BookieHost, denied: string): void {
   for (const operation of ["get", "exists"]) {
@@ -200,21 +215,39 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
   for (const isReadable of [true, false])
     it(`refuses the writer if only ${isReadable ? "the" : "a protected"} znode of the metadata servers reveals that restore`, () => {
       const cluster = new Cluster();
-      const backup = cluster.ensemble.copy();
-      const host = cluster.addBookie({ collectInterval });
-      awaitReady(cluster, host);
-      let writer = cluster.create(single);
-      while (!namesBookie(cluster.stored(writer.ledgerId), host.id)) writer = cluster.create(single);
-      cluster.call((done) => cluster.client.open(writer.ledgerId, { password, recover: true }, done));
-      for (const bookie of cluster.bookies.splice(0)) bookie.kill();
-      cluster.switchTo(backup);
-      cluster.pass(rounds);
+      const { host, writer, others } = restoreWithoutItsCookie(cluster);
       cluster.run(ensureNode(cluster.session, "", restorePath.slice(1)));
       host.restartWithNewDisk();
       if (!isReadable) deny(host, restorePath);
       awaitReady(cluster, host);
+      // As bookies do that cannot detect the restore.
+      for (const { id } of others)
+        cluster.call((done) => cluster.session.set(`${root}/cookies/${id}`, new Uint8Array(0), -1, done));
+      cluster.pass(30 * second);
       expect(() => cluster.append(writer)).to.throw("fenced");
     });
+
+  it("refuses the writer if that restore leaves no record, also after a restart, and once the others have accepted it", () => {
+    const cluster = new Cluster();
+    cluster.pass(30 * second);
+    const { host, writer, others } = restoreWithoutItsCookie(cluster);
+    host.restartWithNewDisk();
+    awaitReady(cluster, host);
+    expect(addTo(cluster, host, writer.ledgerId)).to.equal("EFENCED");
+    host.kill();
+    host.start();
+    awaitReady(cluster, host);
+    expect(() => cluster.append(writer)).to.throw("fenced");
+    host.kill();
+    cluster.bookies.push(...others);
+    for (const bookie of others) bookie.start();
+    cluster.pass(rounds);
+    cluster.accept("delete");
+    host.start();
+    awaitReady(cluster, host);
+    cluster.pass(30 * second);
+    expect(addTo(cluster, host, writer.ledgerId + 1n)).to.equal("EFENCED");
+  });
 
   it("does not fence a live writer if its first start after an upgrade meets older metadata", () => {
     const cluster = new Cluster();
@@ -341,6 +374,7 @@ describe("a bookie that cannot have lost a fence", () => {
     cluster.written(1, both);
     const added = cluster.addBookie();
     awaitReady(cluster, added);
+    cluster.until(() => !looksUpNewLedgers(added), "the confirmation by the other bookies");
     const [upgraded, replaced] = cluster.bookies;
     upgrade(cluster, upgraded);
     awaitReady(cluster, upgraded);

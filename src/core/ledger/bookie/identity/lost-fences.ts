@@ -1,5 +1,5 @@
 import { forEachConcurrently, type Task, wait } from "../../../base/task.ts";
-import { restorePath, type ZnodeStat } from "../../../io/metadata.ts";
+import { isMetadataFault, restorePath, type ZnodeStat } from "../../../io/metadata.ts";
 import { LedgerFault } from "../../fault.ts";
 import { type BookieId, lastFragment } from "../../metadata/ledger-metadata.ts";
 import type { LedgerStore, VersionedMetadata } from "../../metadata/ledger-store.ts";
@@ -29,6 +29,30 @@ export function* mayHaveLostCookies({ port, root }: LedgerStore): Task<boolean> 
   if (stat === undefined || stat.childrenVersion !== stat.childrenCount) return true;
   if (yield* znodeExists(port, restorePath)) return true;
   return yield* new RestoreRecords(port, root).wasEverReported();
+}
+
+/**
+ * Whether the bookies that joined earlier have all confirmed the metadata since this one joined. A restore may leave no
+ * record, and they may be down or slow to report it. But a bookie rewrites its cookie only in metadata that it has
+ * verified. Apache's bookies and early releases write a cookie at most once, and confirm nothing.
+ * @throws MetadataFault
+ */
+export function* isConfirmedByOthers(
+  { port, root }: LedgerStore,
+  { cookieZxid }: EnrolledBookie,
+): Task<boolean> {
+  const ids = yield* wait<readonly string[]>((done) => port.children(`${root}/cookies`, done));
+  let isConfirmed = true;
+  yield* forEachConcurrently(ids, readsInFlightMax, function* (id) {
+    try {
+      const stat = yield* wait<ZnodeStat | undefined>((done) => port.exists(`${root}/cookies/${id}`, done));
+      if (stat !== undefined && stat.version > 1 && stat.modifiedIn < cookieZxid) isConfirmed = false;
+    } catch (error) {
+      // A bookie that lacks the cluster's login would otherwise never get a confirmation.
+      if (!isMetadataFault(error, "not-authorised")) throw error;
+    }
+  });
+  return isConfirmed;
 }
 
 /** Whether a bookie that may have lost the ledger's fence must set it again. */

@@ -11,7 +11,7 @@ import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import { saveCookieZxid } from "./identity.ts";
-import { type EnrolledBookie, findUnfenced, mayHaveLostCookies } from "./lost-fences.ts";
+import { type EnrolledBookie, findUnfenced, isConfirmedByOthers, mayHaveLostCookies } from "./lost-fences.ts";
 import { type Expectation, readEvidence, type Verdict, verifyMetadata } from "./metadata-verdict.ts";
 import { fenceAll, reportOf, type Survey, survey } from "./restore-survey.ts";
 import { noneKept, type Watermark, WatermarkFile } from "./watermark.ts";
@@ -69,6 +69,8 @@ export class MetadataGuard {
   private highestLedgerId = -1n;
   private highestChosenId = -1n;
   private wasLost = false;
+  /** Nothing shows a former disk, but other bookies may still reveal a restore. Meanwhile every new ledger is looked up. */
+  private awaitsConfirmation = false;
   /** The journal record that created the newest ledger. */
   private newestLedgerIndex = -1;
   private confirmations: Done<boolean>[] = [];
@@ -125,7 +127,7 @@ export class MetadataGuard {
 
   /** Whether the bookie may have fenced a ledger of which it has no record. */
   get mayHaveLostFences(): boolean {
-    return this.wasLost || !this.areFencesChecked;
+    return this.wasLost || !this.areFencesChecked || this.awaitsConfirmation;
   }
 
   get enrolled(): EnrolledBookie {
@@ -163,8 +165,10 @@ export class MetadataGuard {
    * disk, and after a salvage, an upgrade or `restorecookie`.
    */
   private *checkFences(): Task<void> {
-    if (this.areFencesChecked || this.last.state !== "verified") return;
+    if ((this.areFencesChecked && !this.awaitsConfirmation) || this.last.state !== "verified") return;
     const { store, ledgers } = this.options;
+    // In this order: a bookie that has detected a restore reports it before it confirms the metadata again.
+    const isConfirmed = this.wasLost || (yield* isConfirmedByOthers(ledgers, this.enrolled));
     const wasLost = this.wasLost || (yield* mayHaveLostCookies(ledgers));
     const unfenced = wasLost ? yield* findUnfenced(store, ledgers, this.enrolled) : [];
     this.checkRunning();
@@ -176,6 +180,7 @@ export class MetadataGuard {
     yield* fenceAll(store, unfenced);
     this.wasLost = wasLost;
     this.areFencesChecked = true;
+    this.awaitsConfirmation = !wasLost && !isConfirmed;
     if (wasLost) this.options.fencesRestored(unfenced.length);
   }
 
@@ -279,7 +284,9 @@ export class MetadataGuard {
   private markOf({ modifiedIn, version, modifiedAt }: ZnodeStat, highestLedgerId: bigint): Watermark {
     const { layout } = this.options.ledgers;
     const journalIndex = this.options.store.journal.durable;
-    const { highestChosenId, wasLost, areFencesChecked } = this;
+    const { highestChosenId, wasLost } = this;
+    // A restart then repeats the check.
+    const areFencesChecked = this.areFencesChecked && !this.awaitsConfirmation;
     return {
       zxid: modifiedIn,
       version,

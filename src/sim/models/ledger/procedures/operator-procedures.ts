@@ -93,7 +93,7 @@ class Operator {
 
   /**
    * The backup predates the bookie, so the restore drops its cookie. The bookie is then erased. It learns of the restore
-   * either from the metadata servers or from the reports of the other bookies.
+   * from the metadata servers or from the reports of the other bookies, or starts before either shows it.
    */
   private *restoreMetadata({ store }: ClientContext, id: BookieId, backup: SimEnsemble): Task<void> {
     const { cluster, offline, host, dice } = this;
@@ -109,10 +109,12 @@ class Operator {
     yield* offline.stop(host.clock, id);
     for (const other of others) Object.assign(cluster.watch(other), { mayBeRestored: true, kept: [] });
     singleTree.restore(backup);
-    if (dice.oneIn(2)) {
+    const evidence = dice.pick(["record", "reports", "none"] as const);
+    if (evidence !== "reports") {
       for (const other of others) cluster.cutOff(cluster.machineOf(other), shortPartition);
       // This ensemble has no log to restore. The scenario `restore` checks the znode of complete servers.
-      yield* retried(host.clock, () => ensureNode(store.port, "", restorePath.slice(1)));
+      if (evidence === "record")
+        yield* retried(host.clock, () => ensureNode(store.port, "", restorePath.slice(1)));
     } else yield* this.awaitWritable(others);
     this.erase(id);
   }
