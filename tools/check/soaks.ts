@@ -27,6 +27,8 @@ export function soakRuns(tree: Tree): SoakRun[] {
     const name = /^test\/soak\/(?!main\.)([a-z-]+)\.ts$/.exec(file)?.[1];
     if (name === "upgrade") return from(name, first, commitOf(first));
     if (name === "broker-upgrade") return later.map((it) => from(name, it, commitOf(it)));
+    // The last build whose programs keep the edits of a refused command.
+    if (name === "program-upgrade") return from(name, "3c121b01", "3c121b01");
     if (name === "cluster-upgrade") return later.map((it) => from(name, it, it, it !== later.at(-1)));
     return name === undefined ? [] : { name, args: [name], isLong: !brief.includes(name) };
   });
