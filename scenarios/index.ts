@@ -13,6 +13,7 @@ import { brokerProxy } from "./broker-proxy.ts";
 import { brokerRelocation } from "./broker-relocation.ts";
 import { brokerReplaceDisks } from "./broker-replace-disks.ts";
 import { brokerRestart } from "./broker-restart.ts";
+import { brokerRetention } from "./broker-retention.ts";
 import { brokerUpgrade } from "./broker-upgrade.ts";
 import { checkpoint } from "./checkpoint.ts";
 import { clock } from "./clock.ts";
@@ -25,6 +26,7 @@ import { growAndMove } from "./grow-and-move.ts";
 import { growAndMoveLog } from "./grow-and-move-log.ts";
 import { idle } from "./idle.ts";
 import { jobQueue } from "./job-queue.ts";
+import { jobRetention } from "./job-retention.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
 import { leases } from "./leases.ts";
@@ -129,9 +131,11 @@ export const scenarios: readonly Scenario[] = [
   ledger,
   brokerFailover,
   brokerPartition,
+  brokerRetention,
   brokerRestart,
   brokerDrain,
   jobQueue,
+  jobRetention,
   brokerProxy,
   brokerUpgrade,
   brokerBacklog,

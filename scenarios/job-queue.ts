@@ -4,8 +4,8 @@ import { jobQueues } from "#sim/models/queue/job-queues";
 import { brokerScenario } from "./support/service-scenario.ts";
 
 /**
- * The real queue client, under the brokers' faults. Retention is off, because it deletes jobs whether or not they are
- * consumed. Clocks are wrong by seconds at most, because a lease or a delay lasts until a time on the leader's clock.
+ * The real queue client, under the brokers' faults. The retention time does not pass, as it does in `job-retention`.
+ * Clocks are wrong by seconds at most, because a lease or a delay lasts until a time on the leader's clock.
  */
 export const jobQueue: Scenario = brokerScenario({
   name: "job-queue",

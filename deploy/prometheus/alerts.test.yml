@@ -461,6 +461,46 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogBrokerRetentionHeld",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogLargeBacklog
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_broker_overdue_bytes{job="quorumlog-broker",instance="a",consumer_group="c",topic="t"}', values: 300000000x40 }
+      - { series: 'quorumlog_broker_overdue_bytes{job="quorumlog-ok",instance="b",consumer_group="c",topic="t"}', values: 1000000x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogLargeBacklog",job="quorumlog-broker"}', value: 1 }
+  - name: QuorumlogUnfinishedMessagesExpire
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_broker_expiring_messages{job="quorumlog-broker",instance="a",consumer_group="c",topic="t"}', values: 5x40 }
+      - { series: 'quorumlog_broker_expiring_messages{job="quorumlog-ok",instance="b",consumer_group="c",topic="t"}', values: 5x20 stale }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogUnfinishedMessagesExpire",job="quorumlog-broker"}', value: 1 }
+  - name: QuorumlogUnfinishedMessagesExpired
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_broker_expired_messages{job="quorumlog-broker",instance="a",consumer_group="c",topic="t"}', values: 5x100 9x40 }
+      - { series: 'quorumlog_broker_expired_messages{job="quorumlog-ok",instance="b",consumer_group="c",topic="t"}', values: 5x140 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 130m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogUnfinishedMessagesExpired",job="quorumlog-broker"}', value: 1 }
+  - name: QuorumlogTransactionsDiscarded
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_broker_discarded_transactions_total{job="quorumlog-broker",instance="a"}', values: 0+60x40 }
+      - { series: 'quorumlog_broker_discarded_transactions_total{job="quorumlog-ok",instance="b"}', values: 1x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogTransactionsDiscarded",job="quorumlog-broker"}', value: 1 }
   - name: QuorumlogBrokerCommitsRefused
     interval: 1m
     input_series:

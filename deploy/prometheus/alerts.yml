@@ -334,6 +334,35 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot delete expired messages.'
           description: Its log gives the reason. See "Retention" in docs/BROKERS.md.
+      - alert: QuorumlogLargeBacklog
+        expr: max by (job, consumer_group, topic) (quorumlog_broker_overdue_bytes) >= 256 * 1024 * 1024
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Unfinished messages of {{ $labels.topic }} take much space beyond the retention time.'
+          description: Run "quorumlog status", which names the group and the remedy.
+      - alert: QuorumlogUnfinishedMessagesExpire
+        expr: max by (job, consumer_group, topic) (quorumlog_broker_expiring_messages) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'A retention limit will soon delete {{ $value }} unfinished messages of {{ $labels.topic }}.'
+          description: Start or add consumers, or raise or remove fileReservedTime and retentionBytes.
+      - alert: QuorumlogUnfinishedMessagesExpired
+        expr: >-
+          max by (job, consumer_group, topic) (quorumlog_broker_expired_messages)
+          unless max by (job, consumer_group, topic) (quorumlog_broker_expired_messages)
+          == max by (job, consumer_group, topic) (max_over_time(quorumlog_broker_expired_messages[1h] offset 1h))
+        labels: { severity: critical }
+        annotations:
+          summary: 'A retention limit has deleted unfinished messages of {{ $labels.topic }}, {{ $value }} so far.'
+          description: Without fileReservedTime and retentionBytes, unfinished messages never expire.
+      - alert: QuorumlogTransactionsDiscarded
+        expr: increase(quorumlog_broker_discarded_transactions_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has discarded a transaction that its producers did not decide.'
+          description: The message is in the topic TRANS_CHECK_MAX_TIME_TOPIC. The broker's log has its id.
       - alert: QuorumlogBrokerCommitsRefused
         expr: increase(quorumlog_broker_refused_commits_total[10m]) > 0
         labels: { severity: warning }
@@ -346,14 +375,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.consumer_group }} falls further behind on {{ $labels.topic }}.'
-          description: Start or add consumers before retention deletes their messages.
+          description: Start or add consumers.
       - alert: QuorumlogConsumerGroupStopped
         expr: max by (job, consumer_group, topic) (quorumlog_broker_consumer_stopped) == 1
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.consumer_group }} gets no new messages of {{ $labels.topic }}, because too many are unacknowledged.'
-          description: Fix the consumers that fail, or raise maxUnacknowledgedMessages, before retention deletes the messages.
+          description: Fix the consumers that fail, or raise maxUnacknowledgedMessages.
       - alert: QuorumlogDeadLetters
         expr: sum by (job, consumer_group) (quorumlog_broker_dead_letters) > 0
         for: 1m
@@ -361,8 +390,7 @@ groups:
         annotations:
           summary: '{{ $labels.consumer_group }} has {{ $value }} dead letters.'
           description: >-
-            List them with "quorumlog topic dead-letters", fix the cause, and run "quorumlog topic replay"
-            before retention deletes them.
+            List them with "quorumlog topic dead-letters", fix the cause, and run "quorumlog topic replay".
       - alert: QuorumlogBrokerProxyErrors
         expr: rate(quorumlog_grpc_proxy_errors_total{code=~"5...."}[2m]) > 0
         for: 5m

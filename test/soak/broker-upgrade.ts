@@ -10,7 +10,7 @@ import { projectRoot } from "#bench/support/project";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import type { Fields, RemotingCommand } from "#core/broker/protocol/remoting";
-import { sharedProgressFormatVersion } from "#core/storage/format/format";
+import { keptBacklogFormatVersion } from "#core/storage/format/format";
 import { UsageError } from "#prod/base/usage-error";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
@@ -157,7 +157,7 @@ async function run({ values, progress, onStop }: SoakContext): Promise<SoakResul
     }
     if (formats() !== oldFormats) problems.push("the format changed while a broker ran the older build");
     await replace(c);
-    await waitForFormats("the new format", (format) => format === sharedProgressFormatVersion);
+    await waitForFormats("the new format", (format) => format === keptBacklogFormatVersion);
     await step("all new", laterMessages);
     await replace(await brokers.leader());
     await step("leader killed", laterMessages);

@@ -5,7 +5,7 @@ import { type OtherBuild, otherBuild } from "#bench/support/other-build";
 import { retry } from "#bench/support/processes";
 import { projectRoot } from "#bench/support/project";
 import { type Release, releaseFormats } from "#core/base/releases";
-import { sharedProgressFormatVersion } from "#core/storage/format/format";
+import { keptBacklogFormatVersion } from "#core/storage/format/format";
 import type { Overview } from "#operate/inspect/diagnose/overview";
 import { fullVersion } from "#prod/base/commit";
 import { exitCodes } from "#prod/base/exit-codes";
@@ -123,7 +123,7 @@ class ClusterUpgrade {
       if (lost.length > 0)
         outcome.problems.push(`${load.service} lost ${lost.length} writes, such as number ${lost[0]}`);
     }
-    if (stack === "brokers" && releaseFormats[old.version] < sharedProgressFormatVersion)
+    if (stack === "brokers" && releaseFormats[old.version] < keptBacklogFormatVersion)
       await this.checkNoReturn();
   }
 
@@ -205,7 +205,7 @@ class ClusterUpgrade {
   private async checkNoReturn(): Promise<void> {
     const broker = this.processes.withRole("broker")[0] as Server;
     const switched = async (): Promise<void> => {
-      if ((await broker.metric("quorumlog_broker_format")) !== 4) throw new Error("the format is not 4");
+      if ((await broker.metric("quorumlog_broker_format")) !== 5) throw new Error("the format is not 5");
     };
     await retry("after the upgrade was finalized", switched, waitMsMax);
     await broker.stop();

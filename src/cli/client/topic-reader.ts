@@ -85,7 +85,7 @@ export class TopicReader {
   }
 
   private async fetch(cursor: Cursor): Promise<void> {
-    const { leader, queueId } = cursor.queue;
+    const { leader, queueId, brokerName } = cursor.queue;
     const fields = {
       topic: this.topic,
       queueId: String(queueId),
@@ -94,7 +94,6 @@ export class TopicReader {
       sysFlag: "4",
       subscription: "*",
     };
-    // `pullOffsetMoved`: the oldest messages have expired.
     const accepted = [responseCodes.pullOffsetMoved, responseCodes.pullAgain, responseCodes.pullNotFound];
     const response = await this.client.request("reads", leader, requests.pullMessage, fields, { accepted });
     const next = Number(response.fields["nextBeginOffset"]);
@@ -103,6 +102,12 @@ export class TopicReader {
         "unavailable",
         `${leader} has no message ${cursor.next} in queue ${queueId}`,
         "later",
+      );
+    if (response.code === responseCodes.pullOffsetMoved)
+      throw new CommandFault(
+        "trimmed",
+        `retention has deleted message ${cursor.next} of queue ${queueId} in ${brokerName}; the oldest offset is ${next}\n` +
+          "Run the command again to continue with the oldest message.",
       );
     if (response.code === responseCodes.success) cursor.fetched = [...decodeMessages(response.body)];
     cursor.next = next;

@@ -53,6 +53,7 @@ import type { Fields, RemotingCommand } from "./protocol/remoting.ts";
 import { RemotingConnection, type Reply, refuse } from "./protocol/remoting-server.ts";
 import { brokerRules, receiptFields } from "./protocol/request-rules.ts";
 import { type BrokerGroup, BrokerLog, type LegacyLog } from "./raft-log.ts";
+import { type RetentionReport, retentionReportOf } from "./retention/retention-report.ts";
 import type { BrokerState } from "./state/broker-state.ts";
 import { deleteTopicEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
 import { TransactionChecks } from "./transactions/transaction-checks.ts";
@@ -91,6 +92,7 @@ export interface BrokerOptions extends ForwardingPorts {
   readonly operation?: OperationSettings | undefined;
   /** Describes how the file system exceeds its limit; undefined while it does not. */
   readonly diskShortage?: (() => string | undefined) | undefined;
+  readonly diskFreeBytes?: (() => number) | undefined;
   readonly tasks?: TaskHealth | undefined;
   readonly warn: (text: string) => void;
   /** Called when the broker gains or loses leadership. */
@@ -293,6 +295,11 @@ export class Broker {
   /** Whether this leader keeps expired entries, because it cannot carry their messages forward. */
   get isRetentionHeld(): boolean {
     return this.isServing && this.leaderWork.carrier.isHolding;
+  }
+
+  /** Undefined unless this broker is the leader, whose limits apply. */
+  get retention(): RetentionReport | undefined {
+    return this.isServing ? retentionReportOf(this.context, this.leaderWork.carrier.plan) : undefined;
   }
 
   /** @param topic if omitted, all topics. Only the leader's counts are current. */

@@ -24,6 +24,8 @@ export interface Capacity {
   readonly inFlightMax: number;
   readonly skippedMax: number;
   readonly responseBytesMax: number;
+  /** Unfinished messages up to this size are always carried forward, however little that frees. */
+  readonly smallBacklogBytes: number;
   /** Messages per snapshot chunk in format 1. */
   readonly chunkMessages: number;
   /** Index records that are sorted at once. */
@@ -49,6 +51,7 @@ export const defaultCapacity: Capacity = {
   inFlightMax,
   skippedMax,
   responseBytesMax,
+  smallBacklogBytes: 16 * mebibyte,
   chunkMessages: 10_000,
   indexBufferRecords: 2_048,
   indexFlushBytes: 8 * mebibyte,

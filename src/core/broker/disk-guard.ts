@@ -12,6 +12,7 @@ export interface DiskGuardOptions {
   readonly group: () => BrokerGroup | undefined;
   /** Describes how the file system exceeds its limit; undefined while it does not. */
   readonly diskShortage?: (() => string | undefined) | undefined;
+  readonly diskFreeBytes?: (() => number) | undefined;
   readonly warn: (text: string) => void;
 }
 
@@ -34,6 +35,11 @@ export class DiskGuard {
     return group()?.isDiskFull === true ? "the log cannot allocate its next segment" : diskShortage?.();
   }
 
+  /** The free space of the file system. Unlimited if it is not measured. */
+  get freeBytes(): number {
+    return this.options.diskFreeBytes?.() ?? Number.POSITIVE_INFINITY;
+  }
+
   /** The response to a send, unless there is space for it. */
   get refusal(): RemotingResponse | undefined {
     const { shortage } = this;
@@ -54,7 +60,7 @@ export class DiskGuard {
     if (wasShort || shortage === undefined) return;
     warn(
       `The disk is full: ${shortage}. As the leader, this broker refuses sends and continues to serve consumers. ` +
-        "Free some space, or lower fileReservedTime.",
+        "Free some space, lower finishedRetentionHours, or remove the backlogs that quorumlog status names.",
     );
     if (!isLeader || clock.monotonic() < this.nextHandOver) return;
     this.nextHandOver = clock.monotonic() + handOverInterval;

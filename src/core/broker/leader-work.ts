@@ -5,6 +5,7 @@ import { PeriodicTask } from "../io/periodic-task.ts";
 import {
   carryingFormatVersion,
   indexedBrokerFormatVersion,
+  keptBacklogFormatVersion,
   sharedProgressFormatVersion,
 } from "../storage/format/format.ts";
 import type { BrokerContext } from "./context.ts";
@@ -13,7 +14,12 @@ import type { IndexRebuilder } from "./index/rebuilder.ts";
 import { DelayedDelivery } from "./produce/delayed-delivery.ts";
 import { Carrier } from "./retention/carrier.ts";
 import { expireMessages } from "./retention/expiry.ts";
-import { upgradeEntry, upgradeToFourEntry, upgradeToThreeEntry } from "./state/entries.ts";
+import {
+  upgradeEntry,
+  upgradeToFiveEntry,
+  upgradeToFourEntry,
+  upgradeToThreeEntry,
+} from "./state/entries.ts";
 
 /** Bounds on the interval between rounds. Within them, the earliest due time decides. */
 const intervalMin: Micros = 20 * millisecond;
@@ -65,6 +71,7 @@ export class LeaderWork {
     this.timer?.cancel();
     this.timer = undefined;
     this.context.tasks?.forget(this.task);
+    this.carrier.plan.stop();
   }
 
   /** Between rounds: the time before which the leader looks for no delayed message. */
@@ -118,7 +125,9 @@ export class LeaderWork {
   /** Switches the group to the latest format that every member reads, once this broker can serve from its index. */
   private *upgrade(): Task<void> {
     const { state, log, clock, warn } = this.context;
-    if (state.format === 4 || this.rebuilder.gaps.length > 0) return;
+    if (state.format === 5 || this.rebuilder.gaps.length > 0) return;
+    if (log.requireFormat(keptBacklogFormatVersion)) return void (yield* log.commit([upgradeToFiveEntry]));
+    if (state.format === 4) return;
     if (log.requireFormat(sharedProgressFormatVersion)) return void (yield* log.commit([upgradeToFourEntry]));
     if (state.format === 3) return;
     if (log.requireFormat(carryingFormatVersion)) return void (yield* log.commit([upgradeToThreeEntry]));

@@ -7,6 +7,8 @@ export interface OperationSettings {
   readonly createsTopics: boolean;
   /** `brokerPermission`. It restricts the permission of every topic. */
   readonly permission: number;
+  /** Whether the retention time is the operator's limit, `fileReservedTime`, which deletes unfinished messages too. */
+  readonly expiresUnfinished: boolean;
   /** The keys and values that tools may read. */
   readonly config: Fields;
 }
@@ -14,5 +16,6 @@ export interface OperationSettings {
 export const defaultOperationSettings: OperationSettings = {
   createsTopics: true,
   permission: permissions.read | permissions.write,
+  expiresUnfinished: false,
   config: {},
 };

@@ -37,6 +37,7 @@ export interface BrokerServiceOptions extends ForwardingPorts {
   readonly operation?: OperationSettings | undefined;
   /** Describes how the file system exceeds its limit; undefined while it does not. */
   readonly diskShortage?: (() => string | undefined) | undefined;
+  readonly diskFreeBytes?: (() => number) | undefined;
   /** A second address for clients: RocketMQ's "VIP channel". The broker runs without it if it is in use. */
   readonly vipAddress?: Address | undefined;
   readonly wires: WireNetwork;

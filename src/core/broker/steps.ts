@@ -1,7 +1,9 @@
-import { runTask, type Task } from "../base/task.ts";
+import { runTask, type Task, wait } from "../base/task.ts";
+import type { BrokerContext } from "./context.ts";
 import { isIncomplete } from "./index/message-index.ts";
 import { responseCodes } from "./protocol/codes.ts";
 import { type RemotingResponse, type Reply, refuse } from "./protocol/remoting-server.ts";
+import type { Messages } from "./raft-log.ts";
 
 /**
  * Runs the part of a request that queries the index. A gap in the index or an exception fails only this
@@ -20,4 +22,24 @@ export function respondAfter(
     })();
     finished?.();
   });
+}
+
+/** `BrokerLog.readFor`, for a task. */
+export function readFor(
+  { log }: BrokerContext,
+  reply: Reply,
+  locations: readonly number[],
+  bytesMax: number,
+): Task<Messages> {
+  return wait<Messages>((done) =>
+    log.readFor(reply, locations, bytesMax, (messages) => done(undefined, messages)),
+  );
+}
+
+/** Reads the message with an id, from its latest copy if its own entry is gone. @returns undefined if both are. */
+export function* readById(context: BrokerContext, reply: Reply, id: number): Task<Uint8Array | undefined> {
+  const [message] = yield* readFor(context, reply, [id], 1);
+  if (message !== undefined) return message;
+  const copy = yield* context.index.locate(id, context.log.firstRetained);
+  return copy === id ? undefined : (yield* readFor(context, reply, [copy], 1))[0];
 }

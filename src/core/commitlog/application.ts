@@ -82,7 +82,7 @@ export interface Application {
    * @param starts the indexes at which retention would let the log start, ascending.
    * @returns the index before which the program needs no entry.
    */
-  neededFrom?(starts: readonly number[]): number;
+  neededFrom?(starts: readonly number[], outlook: RetentionOutlook): number;
   /**
    * For a program that deletes its own data by age, in a group without retention by age.
    * @returns a number that grows with the state, and is the same on every node; undefined while no data can expire.
@@ -103,6 +103,16 @@ export interface Restorer {
   add(chunk: Uint8Array): void;
   /** Replaces the state, after the last chunk. */
   install(): void;
+}
+
+/** Why retention wants to delete entries, and which it will want to delete next. An index of 0 means none. */
+export interface RetentionOutlook {
+  /** For each possible start, the bytes of the entries that it would delete. */
+  readonly bytes: readonly number[];
+  /** The entries before this index exceed the size limit. Those before any later start are only too old. */
+  readonly oversizedBefore: number;
+  /** The entries before these indexes have reached three quarters of the age limit, and of the size limit. */
+  readonly soon: { readonly oldBefore: number; readonly oversizedBefore: number };
 }
 
 /** Local files that a program can rebuild from the log. Their errors are its own: they never fail the node. */

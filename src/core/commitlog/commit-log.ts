@@ -46,6 +46,8 @@ export class CommitLog implements StateMachine {
   private groupFormat = firstFormat;
   private groupStart: LogEnd = emptyLogEnd;
   private latestMembers: MembersAt | undefined = undefined;
+  /** No applied entry after this index has data. */
+  lastDataIndex = -1;
 
   /** @param application the program on this log, in its initial state. */
   constructor(limits: SessionLimits, events?: CommitLogEvents, application?: Application) {
@@ -133,7 +135,9 @@ export class CommitLog implements StateMachine {
       else if (entry.kind === "session") this.opened(entry);
       else {
         applyAppend(this.table, entry);
-        if (entry.kind === "data") this.program?.apply(entry, this.groupFormat);
+        if (entry.kind !== "data") continue;
+        this.lastDataIndex = entry.index;
+        this.program?.apply(entry, this.groupFormat);
       }
     }
   }
@@ -223,6 +227,7 @@ export class CommitLog implements StateMachine {
   private install(state: GroupState, table: SessionTable): void {
     this.table = table;
     this.end = state.end;
+    this.lastDataIndex = state.end.index;
     this.lastConfiguration = state.configuration;
     this.groupFormat = state.format;
     this.groupStart = state.start;

@@ -303,10 +303,10 @@ export class Replica {
       clock: ports.clock,
       retention: groupConfig.keeping,
       ageOf: (index) => this.ages.ageOf(index),
-      neededFrom: (starts) =>
+      neededFrom: (starts, outlook) =>
         application?.needsWholeLog === true
           ? 0
-          : (application?.neededFrom?.(starts) ?? Number.POSITIVE_INFINITY),
+          : (application?.neededFrom?.(starts, outlook) ?? Number.POSITIVE_INFINITY),
       commitLog: this.commitLog,
       store: opened.store,
       isReadyLeader: () => leadership.admission !== undefined,

@@ -70,6 +70,11 @@ export class DeadLetters {
       [responseCodes.pullOffsetMoved, responseCodes.pullAgain, responseCodes.pullNotFound],
     );
     const next = Number(response.fields["nextBeginOffset"]);
+    if (response.code === responseCodes.pullOffsetMoved && next > range.next)
+      throw new QueueFault(
+        "trimmed",
+        `retention has deleted the dead letter at offset ${range.next} of ${this.topic} in ${range.brokerGroup}; the oldest offset is ${next}`,
+      );
     range.next = next > range.next ? next : range.end;
     const messages = response.code === responseCodes.success ? decodeMessages(response.body) : [];
     return messages.filter(({ queueOffset }) => queueOffset < range.end).map(jobOf);

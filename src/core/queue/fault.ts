@@ -21,6 +21,8 @@ export type QueueFaultCode =
   | "timeout"
   /** The call's signal was aborted. It had no effect. */
   | "cancelled"
+  /** Retention has deleted the dead letters that a listing would read next. */
+  | "trimmed"
   /** The reason of a job's signal: another worker may receive the job. */
   | "lease-lost"
   | "closed";
@@ -35,6 +37,7 @@ const retries: { readonly [code in QueueFaultCode]: Retry } = {
   "outcome-unknown": "unknown",
   timeout: "later",
   cancelled: "never",
+  trimmed: "never",
   "lease-lost": "never",
   closed: "never",
 };

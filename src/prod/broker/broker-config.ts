@@ -60,7 +60,7 @@ export interface BrokerSettings extends ServiceSettings {
   /** Applies to all of the broker's ports. */
   readonly tls: ServerTls | undefined;
   readonly acl?: AclSettings | undefined;
-  /** How long messages are retained. */
+  /** How long finished messages are retained. With `operation.expiresUnfinished`, all others too. */
   readonly retentionHours: number;
   /** 0 for no limit. */
   readonly retentionBytes: number;
@@ -109,6 +109,7 @@ const rules = {
   dLegerPeers: peerList("n0-127.0.0.1:40911"),
   enableDLegerCommitLog: trueOrFalse(true),
   dLegerGroup: groupName(""),
+  finishedRetentionHours: wholeNumber(1, 87_600, 72),
   fileReservedTime: wholeNumber(1, 87_600, 72),
   retentionBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 0),
   autoCreateTopicEnable: trueOrFalse(true),
@@ -180,7 +181,7 @@ export function loadBrokerSettings(
     tls,
     acl: readAclSettings(config, config.get("aclEnable"), file, machine.environment),
     retentionBytes: config.get("retentionBytes"),
-    retentionHours: config.get("fileReservedTime"),
+    retentionHours: retentionHoursOf(config),
     drainSeconds: config.get("drainSeconds"),
     messaging: messagingSettingsOf(config, config.get("brokerClusterName")),
     diskPercentMax: config.has("diskSpaceWarningLevelRatio")
@@ -199,19 +200,37 @@ export function loadBrokerSettings(
   return { ...settings, operation: operationOf(config, settings), vipPort: vipPortOf(config, settings) };
 }
 
+/** RocketMQ's key is a limit for all messages, so it has an effect only if the operator has set it. */
+function retentionHoursOf(config: Config): number {
+  if (!config.has("fileReservedTime")) return config.get("finishedRetentionHours");
+  if (config.has("finishedRetentionHours"))
+    config.refuse(
+      "fileReservedTime",
+      "It deletes all messages, and finishedRetentionHours only finished ones. Remove one of the two.",
+    );
+  return config.get("fileReservedTime");
+}
+
 function operationOf(
   config: Config,
-  { nameServers, directory }: Pick<BrokerSettings, "nameServers" | "directory">,
+  {
+    nameServers,
+    directory,
+    retentionHours,
+  }: Pick<BrokerSettings, "nameServers" | "directory" | "retentionHours">,
 ): OperationSettings {
   // A TLS key may hold the private key itself.
   const shown = brokerSettingKeys.filter((key) => !Object.hasOwn(tlsRules, key));
   return {
     createsTopics: config.get("autoCreateTopicEnable"),
     permission: config.get("brokerPermission"),
+    expiresUnfinished: config.has("fileReservedTime"),
     config: {
       ...Object.fromEntries(shown.map((key) => [key, config.setting(key).value])),
       namesrvAddr: nameServers.join(";"),
       storePathRootDir: directory,
+      fileReservedTime: String(retentionHours),
+      finishedRetentionHours: String(retentionHours),
     },
   };
 }

@@ -21,10 +21,27 @@ export function defineBrokerMetrics(registry: MetricRegistry, service: BrokerSer
   registry.value("quorumlog_broker_messages_total", () => broker.messages);
   registry.value("quorumlog_broker_forwarded_total", () => broker.forwarder.count);
   registry.value("quorumlog_broker_disk_full", () => Number(broker.disk.refusal !== undefined));
+  registry.value("quorumlog_broker_discarded_transactions_total", () => broker.transactions.discarded);
   defineConsumerMetrics(registry, service);
+  defineRetentionMetrics(registry, service);
   registry.collect("quorumlog_broker_registered", (add) => {
     for (const { service: address, problem } of service.registrations)
       add(Number(problem === undefined), { name_server: address });
+  });
+}
+
+function defineRetentionMetrics(registry: MetricRegistry, { broker }: BrokerService): void {
+  registry.collect("quorumlog_broker_overdue_bytes", (add) => {
+    for (const { group, topic, bytes } of broker.retention?.overdue ?? [])
+      add(bytes, { consumer_group: group, topic });
+  });
+  registry.collect("quorumlog_broker_expiring_messages", (add) => {
+    for (const { group, topic, messages } of broker.retention?.endangered ?? [])
+      add(messages, { consumer_group: group, topic });
+  });
+  registry.collect("quorumlog_broker_expired_messages", (add) => {
+    for (const { group, topic, messages } of broker.retention?.expired ?? [])
+      add(messages, { consumer_group: group, topic });
   });
 }
 

@@ -38,7 +38,7 @@ const directory = "quorumlog";
 /** A foreign entry could stop every broker or delete a topic, and a trim would delete messages before they expire. */
 const whyClientsCannotWrite =
   "this log belongs to a broker group, so log clients cannot append to it or trim it. " +
-  "Send messages with a RocketMQ client, and set fileReservedTime to delete them sooner";
+  "Send messages with a RocketMQ client, and set finishedRetentionHours to delete them sooner";
 
 /** A broker in this process, with its Raft node. */
 export class BrokerServer {
@@ -127,6 +127,7 @@ export class BrokerServer {
           diskShortage: this.service.broker.disk.shortage,
           indexGaps: this.service.broker.rebuilder.gaps.length,
           permission: settings.operation.permission,
+          retention: this.service.broker.retention,
           stoppedGroups: this.service.broker.stoppedGroups,
         },
       }),
@@ -164,7 +165,8 @@ export class BrokerServer {
       operation: settings.operation,
       vipAddress: settings.vipPort === undefined ? undefined : joinAddress(host, settings.vipPort),
       diskShortage: () => shortageOf(this.disk, settings.diskPercentMax),
-      delayMsMax: Math.min(delayMsMax, retentionMs),
+      diskFreeBytes: () => this.disk.freeBytes,
+      delayMsMax: settings.operation.expiresUnfinished ? Math.min(delayMsMax, retentionMs) : delayMsMax,
       connectionsMax,
       warn: (text) => logger.warn(text),
       about: (fields) => (reportField in fields ? { [reportField]: this.raft.report() } : this.runtimeInfo()),

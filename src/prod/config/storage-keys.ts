@@ -14,7 +14,7 @@ interface Synonyms {
 const noRetention = "It has no retention of its own";
 const age: Synonyms = {
   keys: ["retentionHours", "fileReservedTime", "logSegmentRetentionHours"],
-  others: ["retention-size"],
+  others: ["retention-size", "finishedRetentionHours"],
   otherwise: noRetention,
 };
 const size: Synonyms = {

@@ -7,6 +7,7 @@ import {
   type Shape,
   text,
 } from "../../core/broker/protocol/shapes.ts";
+import type { RetentionReport } from "../../core/broker/retention/retention-report.ts";
 import type { Quorums } from "../../core/ledger/client/schedule.ts";
 import type { IndexSpan } from "../../core/storage/entry-range.ts";
 import type { OverdueStreams } from "../../core/stream/retention-sweep.ts";
@@ -178,6 +179,8 @@ export interface BrokerReport {
   readonly indexGaps?: number | undefined;
   /** `brokerPermission`. */
   readonly permission?: number | undefined;
+  /** On the leader: the unfinished messages that it keeps, and those that its limits delete. */
+  readonly retention?: RetentionReport | undefined;
   /** On the leader: the consumer groups that get no new messages of a topic, because `limit` are unacknowledged. */
   readonly stoppedGroups?:
     | readonly { readonly group: string; readonly topic: string; readonly limit: number }[]
@@ -203,6 +206,7 @@ const number: Shape<number> = (value, path) => {
   throw new InvalidRequest(`${path} must be a number`);
 };
 
+const backlogs = list(record({ group: name, topic: name, messages: number, bytes: number }), listedMax);
 const spans = list(record<IndexSpan>({ first: number, last: number }), reportedSpansMax);
 
 const reportShape = record<ServerReport>({
@@ -259,6 +263,13 @@ const reportShape = record<ServerReport>({
       diskShortage: optional(name),
       indexGaps: optional(number),
       permission: optional(number),
+      retention: optional(
+        record<RetentionReport>({
+          overdue: backlogs,
+          endangered: backlogs,
+          expired: list(record({ group: name, topic: name, messages: number, isRecent: boolean }), listedMax),
+        }),
+      ),
       stoppedGroups: optional(list(record({ group: name, topic: name, limit: number }), listedMax)),
     }),
   ),

@@ -138,6 +138,12 @@ describe("a broker group that takes over from an old master", () => {
     const later = master.store("t", "less old");
     const broker = new InProcessBroker(master.log, master.leave());
     broker.send("t", "new");
+    broker.ask(requests.updateConsumerOffset, {
+      consumerGroup: "g",
+      topic: "t",
+      queueId: "0",
+      commitOffset: "3",
+    });
     const first = (): number => broker.state.queue("t", 0).first;
     broker.clock.pass(3 * second);
     expect(first()).to.equal(0);

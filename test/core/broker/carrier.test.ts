@@ -76,9 +76,9 @@ describe("retention", () => {
 
   it("makes the first copy of a message at once, however little the log has grown since other copies", () => {
     const mayDeleteBefore = (start: number): boolean => {
-      broker.state.neededFrom([start]);
+      broker.neededFrom(start);
       broker.clock.pass(2 * second);
-      return broker.state.neededFrom([start]) === start;
+      return broker.neededFrom(start) === start;
     };
     const large = Number(idIn(broker.send("t", "x".repeat(100_000), { TIMER_DELAY_SEC: "60" })));
     broker.faults.push("pending-full", "pending-full");

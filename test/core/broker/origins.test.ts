@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { BrokerAcl } from "#core/broker/access/acl";
+import { defaultMessaging } from "#core/broker/messaging-settings";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
 import { discardTopic } from "#core/broker/state/origins";
@@ -25,6 +26,8 @@ for (const topic of [discardTopic, "%RETRY%g", "%DLQ%g"])
     const broker = new InProcessBroker();
     let offsets: string[] = [];
     before(() => {
+      broker.messaging = { ...defaultMessaging, transactionChecksMax: 0 };
+      broker.restart();
       for (const origin of ["news", "payroll"]) {
         // A producer cannot choose the topic whose permissions apply.
         const properties = { KEYS: "k", RETRY_TOPIC: "news", REAL_TOPIC: "news" };

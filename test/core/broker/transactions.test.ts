@@ -110,6 +110,28 @@ describe("a transaction", () => {
       "t",
     ]);
     expect(checksWithin(70)).to.deep.equal(["patient"]);
+    expect(broker.broker.transactions.discarded).to.equal(1);
+    expect(broker.warnings.join()).to.contain(`Moved the message a of topic t to ${discardTopic}`);
+  });
+
+  it("outlasts an outage of its producers, which then get all of its checks", () => {
+    begin("a");
+    for (let passed = 0; passed < 1_000; passed++) broker.clock.pass(second);
+    expect(checksWithin(500)).to.deep.equal(Array(15).fill("a"));
+  });
+
+  it("of a gRPC producer outlasts its outage, although a producer without a checker polls", () => {
+    const a = { ...begin("a", { PGROUP: proxyProducerGroup }), producerGroup: proxyProducerGroup };
+    const poll = (transactional: boolean) =>
+      broker.ask(requests.pollTransactionChecks, {
+        topic: "t",
+        pollTime: "60000",
+        producerId: String(transactional),
+        transactional: String(transactional),
+      }).code;
+    for (let passed = 0; passed < 500; passed++) broker.clock.pass(second);
+    for (let check = 0; check < 20; check++) expect(poll(false)).to.equal(0);
+    expect([poll(true), end(a, commit), broker.pull("t").map(textOf)]).to.deep.equal([0, 0, ["a"]]);
   });
 
   it("is checked at its intervals although the clock is a year ahead for a while", () => {

@@ -162,7 +162,7 @@ async function writeMessages(): Promise<void> {
   const clock = processes.writeConfig("clock", [
     `const { now } = Date; Date.now = () => now() - ${Date.now() - Date.UTC(2025, 0)};`,
   ]);
-  const checks = isExtended(release) ? ["transactionCheckMax=1", "transactionCheckInterval=1000"] : [];
+  const checks = isExtended(release) ? ["transactionCheckMax=0"] : [];
   fs.appendFileSync(servers.broker.config, checks.join("\n"));
   servers.broker.environment["NODE_OPTIONS"] = `--require ${clock}`;
   await startAll([servers.nameServer, servers.broker]);

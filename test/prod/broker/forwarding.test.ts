@@ -65,7 +65,7 @@ describe("forwarding between brokers with TLS and access control @slow", functio
       "a leader",
       async () =>
         members.find(
-          ({ server: { service } }) => service.broker.isLeaderReady && service.state.format === 4,
+          ({ server: { service } }) => service.broker.isLeaderReady && service.state.format === 5,
         ) ?? expect.fail("none"),
       60_000,
     );

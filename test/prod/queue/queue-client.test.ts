@@ -175,7 +175,7 @@ describe("a queue client on two broker groups with TLS and access control @slow"
       brokers.push(await BrokerServer.open(loadBrokerSettings(file), logger));
     }
     await Promise.all(brokers.map((broker) => broker.start()));
-    await until(() => expect(brokers.map(({ service }) => service.state.format)).to.deep.equal([4, 4]));
+    await until(() => expect(brokers.map(({ service }) => service.state.format)).to.deep.equal([5, 5]));
     queue = connect("operator");
   });
   after(async () => {

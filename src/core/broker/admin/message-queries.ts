@@ -1,20 +1,19 @@
 import { concatBytes } from "../../base/bytes.ts";
-import { type Task, wait } from "../../base/task.ts";
+import type { Task } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
 import { pause } from "../../io/pause.ts";
 import { needsToRead, subscribe } from "../access/needs.ts";
 import { type BrokerContext, noTopic } from "../context.ts";
-import { orElse } from "../index/message-index.ts";
+import { type Located, orElse } from "../index/message-index.ts";
 import { propertyNames, requests, responseCodes } from "../protocol/codes.ts";
 import { readable } from "../protocol/long-properties.ts";
 import { addressOf, decodeMessage, propertiesOf } from "../protocol/message.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
-import type { Messages } from "../raft-log.ts";
 import { toJson } from "../state/entries.ts";
 import { type Queue, retains } from "../state/queues.ts";
 import { offsetAtTime } from "../state/store-times.ts";
-import { respondAfter } from "../steps.ts";
+import { readById, readFor, respondAfter } from "../steps.ts";
 
 const foundMax = 64;
 const listedMax = 1_024;
@@ -68,19 +67,9 @@ export class MessageQueries {
     return offsetResponse(this.shown(queue, Math.max(queue.first, offset - Number(isUpper))));
   }
 
-  private read(reply: Reply, commitLogOffsets: readonly number[], bytesMax: number): Task<Messages> {
-    return wait<Messages>((done) =>
-      this.context.log.readFor(reply, commitLogOffsets, bytesMax, (messages) => done(undefined, messages)),
-    );
-  }
-
   private *view(commitLogOffset: number, reply: Reply): Task<RemotingResponse> {
-    const { state, index, log } = this.context;
-    let [message] = yield* this.read(reply, [commitLogOffset], 1);
-    if (message === undefined) {
-      const copy = yield* index.locate(commitLogOffset, log.firstRetained);
-      if (copy !== commitLogOffset) [message] = yield* this.read(reply, [copy], 1);
-    }
+    const { state, index } = this.context;
+    const message = yield* readById(this.context, reply, commitLogOffset);
     if (message === undefined)
       return refuse(responseCodes.systemError, `there is no message at offset ${commitLogOffset}`);
     const { topic, queue: id } = addressOf(message);
@@ -103,10 +92,10 @@ export class MessageQueries {
     const entries = retains(queue, start)
       ? yield* index.entries(queue, start, Math.min(listedMax, Number(count)))
       : [];
-    const offsets = entries.map(({ commitLogOffset }) => commitLogOffset);
-    const messages = yield* this.read(reply, offsets, state.capacity.responseBytesMax);
+    const locations = entries.map(({ location }) => location);
+    const messages = yield* readFor(this.context, reply, locations, state.capacity.responseBytesMax);
     const queueData = messages.map((message, at) => ({
-      physicOffset: offsets[at],
+      physicOffset: entries[at]?.commitLogOffset,
       ...(message ? { physicSize: message.length, tagsCode: tagCodeOf(message) } : { msg: "unreadable" }),
     }));
     return {
@@ -118,6 +107,20 @@ export class MessageQueries {
     };
   }
 
+  /** The queue's entry for a message that was read from a commit log offset; undefined if it is not retained. */
+  private *entryOf(queue: Queue, message: Uint8Array, location: number): Task<Located | undefined> {
+    const { index } = this.context;
+    const own = yield* index.firstWith(queue, "commitLogOffset", location);
+    if (own?.commitLogOffset === location) return own;
+    // A copy has the queue offset of its original.
+    const { queueOffset } = decodeMessage(message);
+    const [copy] =
+      queue.copies.length > 0 && retains(queue, queueOffset)
+        ? yield* index.entries(queue, queueOffset, 1)
+        : [];
+    return copy?.location === location ? copy : undefined;
+  }
+
   private *search(fields: Fields, reply: Reply): Task<RemotingResponse> {
     const { topic = "", key = "", maxNum, beginTimestamp, endTimestamp } = fields;
     const { state, index, clock } = this.context;
@@ -126,7 +129,7 @@ export class MessageQueries {
     const countMax = Math.min(foundMax, Math.max(1, Number(maxNum) || 32));
     const times = { from: Number(beginTimestamp) || 0, to: Number(endTimestamp) || Number.MAX_SAFE_INTEGER };
     const { responseBytesMax } = state.capacity;
-    const found: Uint8Array[] = [];
+    const found = new Map<number, Uint8Array>();
     let bytes = 0;
     // Earlier messages belong to a deleted topic of the same name.
     const oldest = Math.min(
@@ -134,18 +137,20 @@ export class MessageQueries {
     );
     for (let before = state.position + 1; before > oldest; yield* pause(clock, 0)) {
       const query = index.withKey({ topic, key, times, before, countMax });
-      const candidates = yield* found.length === 0 ? query : orElse(query, []);
-      const messages = yield* this.read(reply, candidates, responseBytesMax);
+      const candidates = yield* found.size === 0 ? query : orElse(query, []);
+      const messages = yield* readFor(this.context, reply, candidates, responseBytesMax);
       for (const [at, message] of messages.entries()) {
         before = candidates[at] as number;
         const queue = message && hasKey(message, topic, key) ? queues[addressOf(message).queue] : undefined;
-        const entry = queue && (yield* index.firstWith(queue, "commitLogOffset", before));
-        if (message === undefined || queue === undefined || entry?.commitLogOffset !== before) continue;
+        if (message === undefined || queue === undefined) continue;
+        const entry = yield* this.entryOf(queue, message, before);
+        if (entry === undefined || found.has(entry.commitLogOffset)) continue;
         if (reply.refusalOf(needsToRead(topic, message)) !== undefined) continue;
         bytes += message.length;
-        if (found.length > 0 && bytes > responseBytesMax) return searchResponse(found);
-        if (found.push(readable(message, this.shown(queue, entry.offset), before)) === countMax)
-          return searchResponse(found);
+        if (found.size > 0 && bytes > responseBytesMax) return searchResponse(found);
+        const { offset, commitLogOffset } = entry;
+        found.set(commitLogOffset, readable(message, this.shown(queue, offset), commitLogOffset));
+        if (found.size === countMax) return searchResponse(found);
       }
       if (messages.length === 0) break;
     }
@@ -155,10 +160,13 @@ export class MessageQueries {
 
 const offsetResponse = (offset: number): RemotingResponse => ({ fields: { offset: String(offset) } });
 
-const searchResponse = (found: readonly Uint8Array[]): RemotingResponse =>
-  found.length === 0
-    ? refuse(responseCodes.notFound, "can not find message, maybe time range not correct")
-    : { fields: { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" }, body: concatBytes(found) };
+/** @param found by id. Copies are found in the order of their own entries, so the messages are sorted. */
+function searchResponse(found: ReadonlyMap<number, Uint8Array>): RemotingResponse {
+  if (found.size === 0)
+    return refuse(responseCodes.notFound, "can not find message, maybe time range not correct");
+  const body = concatBytes([...found].sort(([a], [b]) => b - a).map(([, message]) => message));
+  return { fields: { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" }, body };
+}
 
 /** Java's `hashCode` of the tag. */
 function tagCodeOf(message: Uint8Array): number {

@@ -1,5 +1,5 @@
 import { needsUpgrade } from "../context.ts";
-import { isGroupName, requests, responseCodes } from "../protocol/codes.ts";
+import { isBuiltInGroup, isGroupName, requests, responseCodes } from "../protocol/codes.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { jsonBody, list, record } from "../protocol/shapes.ts";
@@ -13,10 +13,6 @@ import { defaultGroupSettings, type GroupSettings, groupShape, type NamedGroup }
 const batchMax = 512;
 const listShape = record({ groupConfigList: list(groupShape, batchMax) });
 const retryPrefix = "%RETRY%";
-
-/** Tools read messages under these names. They need not be created. */
-const isBuiltIn = (group: string): boolean =>
-  group === "" || group === "TOOLS_CONSUMER" || group.startsWith("CID_RMQ_SYS_");
 
 export const noGroup = (group: string): RemotingResponse =>
   refuse(
@@ -58,7 +54,7 @@ export class Groups {
 
   /** Whether consumers may use the group. */
   admits(group: string): boolean {
-    return this.config.createsGroups || isBuiltIn(group) || this.exists(group);
+    return this.config.createsGroups || isBuiltInGroup(group) || this.exists(group);
   }
 
   /** Creates the groups that a consumer names, if that is enabled. The consumer's request does not wait. */
@@ -67,7 +63,9 @@ export class Groups {
     const { state, creating } = this;
     if (!this.config.createsGroups || state.format === 1) return;
     const created = names
-      .filter((name) => !this.exists(name) && !creating.has(name) && isGroupName(name) && !isBuiltIn(name))
+      .filter(
+        (name) => !this.exists(name) && !creating.has(name) && isGroupName(name) && !isBuiltInGroup(name),
+      )
       .slice(0, Math.min(batchMax, state.groups.free));
     if (created.length === 0) return;
     for (const name of created) creating.add(name);

@@ -34,13 +34,14 @@ const positionOf = (state: BrokerState, fields: Fields): ConsumerOffset => ({
 
 /**
  * As in RocketMQ, a new group reads a young queue from its start, so that it gets the first messages of a new topic.
+ * That includes a queue that has never had a message, because one may arrive before the client looks up its end.
  * A group whose offsets were lost in a restore gets the first messages after it. Only after "not found" does the
  * client apply its `ConsumeFromWhere`.
  */
 function youngStartOf({ capacity, clientOffsets }: BrokerState, queue: Queue): number | undefined {
   const { first, end } = queue;
   const isYoung = (start: number): boolean =>
-    first <= start && end > start && end - start <= capacity.youngQueueMax;
+    first <= start && (end > start || end === 0) && end - start <= capacity.youngQueueMax;
   return [0, clientOffsets.restoredAt(queue)].find(isYoung);
 }
 

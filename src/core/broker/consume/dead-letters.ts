@@ -64,10 +64,10 @@ export class DeadLetters {
     const { state, index, log } = this.context;
     const copy = state.deliveries.find(receipt)?.copy;
     const queue = state.queue(receipt.topic, receipt.queue);
-    const [{ commitLogOffset = copy?.id ?? -1 } = {}] = retains(queue, receipt.offset)
+    const [{ commitLogOffset = copy?.id ?? -1, location = -1 } = {}] = retains(queue, receipt.offset)
       ? yield* index.entries(queue, receipt.offset, 1)
       : [];
-    log.readFor(reply, [copy?.at ?? commitLogOffset], 1, ([message]) => {
+    log.readFor(reply, [copy?.at ?? location], 1, ([message]) => {
       if (message === undefined)
         return reply(refuse(responseCodes.staleReceipt, "the message no longer exists"));
       const refusal = use({ ...decodeMessage(message), commitLogOffset }, message);

@@ -58,7 +58,7 @@ export class FilterScan {
   /** Reads and evaluates as many of the messages as fit in `bytesMax`, and at least one. */
   *inspect(entries: readonly Located[], bytesMax: number = stepBytesMax): Task<readonly Inspected[]> {
     const { filter, context } = this;
-    const offsets = entries.map(({ commitLogOffset }) => commitLogOffset);
+    const offsets = entries.map(({ location }) => location);
     const inspected: Inspected[] = [];
     for (const [at, message] of (yield* context.log.messages(offsets, bytesMax)).entries()) {
       const isRejected = message !== undefined && !matches(filter, message);

@@ -5,6 +5,7 @@ import type { BrokerState } from "../state/broker-state.ts";
 import type { Subscription } from "../state/deliveries.ts";
 import type { Queue } from "../state/queues.ts";
 import { type Scan, skipped } from "../state/takes.ts";
+import { nextOffset } from "../state/unfinished.ts";
 import type { Filter } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
 import { openMaxOf } from "./group-counts.ts";
@@ -54,13 +55,6 @@ export function hasUntakenMessages(state: BrokerState, subscription: Subscriptio
     if (queue.first < queue.end && nextOffset(state, subscription, queue) < queue.end) return true;
   }
   return false;
-}
-
-/** The first message of a queue that a group has not been delivered. */
-export function nextOffset(state: BrokerState, { group, topic }: Subscription, queue: Queue): number {
-  const progress = state.deliveries.of(group, topic);
-  const next = progress === undefined ? state.consumed(group, topic, queue.id) : progress.next[queue.id];
-  return Math.max(next ?? 0, queue.first);
 }
 
 function* scanQueue(

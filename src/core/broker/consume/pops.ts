@@ -316,11 +316,11 @@ export class Pops {
     respondAfter(pending.reply, this.deliver(pending, taken));
   }
 
-  /** @returns the commit log offset of each message; -1 if it has expired or is not indexed now. */
-  private *locate(taken: readonly Receipt[]): Task<readonly number[]> {
+  /** @returns undefined for a message that has left its queue, or is not indexed now. */
+  private *locate(taken: readonly Receipt[]): Task<readonly (Located | undefined)[]> {
     const { state, index } = this.context;
     const wanted = taken.map(({ topic, queue, offset }) => ({ queue: state.queue(topic, queue), offset }));
-    const found: number[] = [];
+    const found: (Located | undefined)[] = [];
     let entries: readonly Located[] = [];
     for (const [at, { queue, offset }] of wanted.entries()) {
       if (queue !== wanted[at - 1]?.queue || !entries.some((entry) => entry.offset === offset)) {
@@ -328,7 +328,7 @@ export class Pops {
           ? yield* orElse(index.entries(queue, offset, taken.length - at), [])
           : [];
       }
-      found.push(entries.find((entry) => entry.offset === offset)?.commitLogOffset ?? -1);
+      found.push(entries.find((entry) => entry.offset === offset));
     }
     return found;
   }
@@ -349,8 +349,9 @@ export class Pops {
       state.clientOffsets.toClient({ topic, id: queue }, offset),
     );
     const copies = receipts.map((receipt) => state.deliveries.find(receipt)?.copy);
-    const commitLogOffsets = (yield* this.locate(receipts)).map((own, at) => copies[at]?.at ?? own);
-    log.readFor(pending.reply, commitLogOffsets, responseBytesMax, (messages) => {
+    const entries = yield* this.locate(receipts);
+    const locations = entries.map((entry, at) => copies[at]?.at ?? entry?.location ?? -1);
+    log.readFor(pending.reply, locations, responseBytesMax, (messages) => {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
       // Make the messages that did not fit available to the next pop immediately, even under a new leader.
       const surplus = taken.slice(messages.length);
@@ -370,7 +371,7 @@ export class Pops {
         const refusal = pending.reply.refusalOf(needsToRead(topic, popped));
         denied ??= refusal;
         if (refusal !== undefined) continue;
-        const id = copies[at]?.id ?? commitLogOffsets[at] ?? -1;
+        const id = copies[at]?.id ?? entries[at]?.commitLogOffset ?? -1;
         if (this.shouldDeliver(pending, receipt, message, id))
           delivered.push({
             receipt: texts[at] as string,

@@ -10,7 +10,7 @@ import { adoptionEntry } from "../state/entries.ts";
 import type { Delivery } from "../state/open-deliveries.ts";
 import { originsOf } from "../state/origins.ts";
 import type { Queue } from "../state/queues.ts";
-import { nextOffset } from "./pop-planner.ts";
+import { nextOffset } from "../state/unfinished.ts";
 import { receiptFor } from "./receipts.ts";
 
 /** Messages that one step reads. */
@@ -69,9 +69,8 @@ export class RetryExchange {
     const { state, index, log, releaseBytesMax, consumerSettings } = this.context;
     const { topic } = queue;
     const offset = nextOffset(state, { group, topic }, queue);
-    const locations = (yield* orElse(index.entries(queue, offset, batchMax), [])).map(
-      ({ commitLogOffset }) => commitLogOffset,
-    );
+    const entries = yield* orElse(index.entries(queue, offset, batchMax), []);
+    const locations = entries.map(({ location }) => location);
     const retries: [number, string?][] = [];
     for (const message of yield* log.messages(locations, releaseBytesMax)) {
       if (message === undefined) break;
@@ -79,7 +78,7 @@ export class RetryExchange {
       const [origin = ""] = originsOf(topic, message);
       retries.push(topicNameRule.test(origin) ? [attempt, origin] : [attempt]);
     }
-    const [commitLogOffset] = locations;
+    const commitLogOffset = entries[0]?.commitLogOffset;
     if (commitLogOffset === undefined || retries.length === 0) return;
     const openMax = consumerSettings.unacknowledgedMax;
     if (

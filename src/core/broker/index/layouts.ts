@@ -2,7 +2,7 @@ import { getU32 } from "../../base/bytes.ts";
 import { sha1 } from "../../base/sha1.ts";
 
 /**
- * The three tables of the message index. A record is a fixed number of doubles, each holding an integer, and
+ * The tables of the message index. A record is a fixed number of doubles, each holding an integer, and
  * a table is sorted by its first `keyFields`.
  */
 export interface Layout {
@@ -35,7 +35,20 @@ export const copyKeyOf = (id: number): number => -1 - id;
 export const scheduleTable: Layout = { number: 2, width: 3, keyFields: 2, origin: 2 };
 export const scheduleFields = { due: 0, message: 1, entry: 2 } as const;
 
-export const layouts: readonly Layout[] = [queueTable, keyTable, scheduleTable];
+/** Each copy of a message that stays in its queue. `location` is the copy's entry, and `commitLogOffset` its id. */
+export const copyTable: Layout = { number: 3, width: 8, keyFields: 4, origin: 3 };
+export const copyFields = {
+  topic: 0,
+  queue: 1,
+  offset: 2,
+  location: 3,
+  storedAt: 4,
+  tag: 5,
+  order: 6,
+  commitLogOffset: 7,
+} as const;
+
+export const layouts: readonly Layout[] = [queueTable, keyTable, scheduleTable, copyTable];
 
 /** Compares the records at two positions by their keys. */
 export function compareRecords(

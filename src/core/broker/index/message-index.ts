@@ -1,10 +1,13 @@
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { BrokerState } from "../state/broker-state.ts";
+import { type CopiedRange, rangeFrom } from "../state/copied-ranges.ts";
 import { isAtMost, isWaiting, type ScheduleKey, scheduleFloor } from "../state/delayed-messages.ts";
 import { type Queue, queueKey } from "../state/queues.ts";
 import {
+  copyFields,
   copyKeyOf,
+  copyTable,
   keyFields,
   keyHashOf,
   keyTable,
@@ -22,6 +25,8 @@ import { RunRetired } from "./run-file.ts";
 
 export interface Located extends QueueEntry {
   readonly offset: number;
+  /** The commit log offset of an entry from which to read the message: its own, or that of a copy. */
+  readonly location: number;
 }
 
 export interface KeyQuery {
@@ -59,6 +64,16 @@ const locatedAt = (records: Float64Array, at: number): Located => ({
   tag: records[at + queueFields.tag] as number,
   order: records[at + queueFields.order] as number,
   offset: records[at + queueFields.offset] as number,
+  location: records[at + queueFields.commitLogOffset] as number,
+});
+
+const copyAt = (records: Float64Array, at: number): Located => ({
+  commitLogOffset: records[at + copyFields.commitLogOffset] as number,
+  storedAt: records[at + copyFields.storedAt] as number,
+  tag: records[at + copyFields.tag] as number,
+  order: records[at + copyFields.order] as number,
+  offset: records[at + copyFields.offset] as number,
+  location: records[at + copyFields.location] as number,
 });
 
 /** The entries of a queue from the first whose field has at least a value. Each field that is used ascends. */
@@ -121,7 +136,43 @@ export class MessageIndex {
 
   /** Consecutive entries of a queue from a retained offset: at least one, and at most `countMax`. */
   entries(queue: Queue, offset: number, countMax: number): Task<readonly Located[]> {
-    return this.query(() => this.readEntries(queue, offset, Math.min(queue.end, offset + countMax)));
+    return this.query(() => this.readPart(queue, offset, Math.min(queue.end, offset + countMax)));
+  }
+
+  /** Reads up to the next change between messages that have been carried forward and those that have not. */
+  private readPart(queue: Queue, from: number, end: number): Task<readonly Located[]> {
+    const range = rangeFrom(queue.copies, from);
+    return range !== undefined && range.first <= from
+      ? this.readCopies(queue, range, from, Math.min(end, range.end))
+      : this.readEntries(queue, from, Math.min(end, range?.first ?? end));
+  }
+
+  private *readCopies(
+    queue: Queue,
+    copied: CopiedRange,
+    from: number,
+    end: number,
+  ): Task<readonly Located[]> {
+    const found: Located[] = [];
+    const side = (records: Float64Array, at: number, offset: number): number =>
+      (records[at + copyFields.topic] as number) - queue.topicId[0] ||
+      (records[at + copyFields.queue] as number) - (queue.topicId[1] + queue.id) ||
+      (records[at + copyFields.offset] as number) - offset;
+    const range: KeyRange = {
+      isBelow: (records, at) => side(records, at, from) < 0,
+      isAbove: (records, at) => side(records, at, end) >= 0,
+    };
+    const visit: RecordTest = (records, at) => {
+      const copy = copyAt(records, at);
+      // The table also has earlier copies, and those of a later topic of the same name.
+      const isOwn = copy.location >= copied.at && copy.commitLogOffset <= queue.newest.commitLogOffset;
+      if (isOwn && copy.offset === from + found.length) found.push(copy);
+      return from + found.length < end;
+    };
+    for (const run of this.state.index.runs)
+      if (run.to >= copied.at && !(yield* scanRun(run, copyTable, range, visit))) break;
+    if (found.length === 0) throw incomplete();
+    return found;
   }
 
   private *readEntries(queue: Queue, from: number, end: number): Task<readonly Located[]> {
@@ -130,7 +181,7 @@ export class MessageIndex {
     for (let offset = from; offset < end; offset++) {
       const entry = memory?.at(offset);
       if (entry === undefined) break;
-      found.push(Object.assign(entry, { offset }));
+      found.push(Object.assign(entry, { offset, location: entry.commitLogOffset }));
     }
     if (found.length > 0) return found;
     const range = rangeOf(queue, queueFields.offset, from);
@@ -162,7 +213,10 @@ export class MessageIndex {
     const memory = this.state.formatOne?.queues.get(queueKey(queue.topic, queue.id));
     const offset = (field === "storedAt" ? memory?.offsetAt(value) : memory?.queueOffsetAt(value)) ?? -1;
     const entry = memory?.at(offset);
-    if (entry !== undefined) return { ...entry, offset };
+    if (entry !== undefined) return { ...entry, offset, location: entry.commitLogOffset };
+    // A message that has been carried forward may have only its copy's record.
+    if (queue.copies.length > 0 && (field === "storedAt" || value < this.state.expired))
+      return yield* this.bisect(queue, field, value);
     const from = Math.max(queue.oldest.commitLogOffset, field === "storedAt" ? 0 : value);
     const [gap] = this.state.index.gaps({ from, to: queue.newest.commitLogOffset });
     const found: Located[] = [];
@@ -174,6 +228,26 @@ export class MessageIndex {
     const [first] = found;
     if (first === undefined || (gap !== undefined && gap.from < first.commitLogOffset)) throw incomplete();
     return first;
+  }
+
+  /** As `findFirst`, by a binary search over the offsets. */
+  private *bisect(
+    queue: Queue,
+    field: "storedAt" | "commitLogOffset",
+    value: number,
+  ): Task<Located | undefined> {
+    let found: Located | undefined;
+    for (let [low, high] = [queue.first, queue.end]; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const entry = (yield* this.readPart(queue, middle, middle + 1))[0] as Located;
+      // The caller may have narrowed the queue to a part in which the times ascend.
+      const isBelow =
+        entry.commitLogOffset < queue.oldest.commitLogOffset ||
+        (entry.commitLogOffset <= queue.newest.commitLogOffset && entry[field] < value);
+      if (isBelow) low = middle + 1;
+      else [found, high] = [entry, middle];
+    }
+    return found;
   }
 
   /** The commit log offsets of the newest messages that may have a key, descending. Empty if there are no more. */

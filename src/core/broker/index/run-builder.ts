@@ -1,6 +1,14 @@
 import { propertyNames } from "../protocol/codes.ts";
 import { propertiesRangeOf } from "../protocol/message.ts";
-import { copyKeyOf, keyHashOf, keyTable, queueTable, scheduleTable, type TopicId } from "./layouts.ts";
+import {
+  copyKeyOf,
+  copyTable,
+  keyHashOf,
+  keyTable,
+  queueTable,
+  scheduleTable,
+  type TopicId,
+} from "./layouts.ts";
 import { type MemoryRun, RecordBuffer } from "./memory-run.ts";
 
 /** A consume queue's entry for one message. */
@@ -62,6 +70,28 @@ export class RunBuilder {
     if (commitLogOffset < this.buffer.from) return;
     this.buffer.add(queueTable, [topic[0], topic[1] + queue, commitLogOffset, offset, storedAt, tag, order]);
     if (message !== undefined) this.addKeys(topic, entry, message);
+  }
+
+  /** As `enqueued`, for a copy of a message that is in its queue already. @param location the copy's entry. */
+  requeued(
+    { topic, queue, offset }: QueuePosition,
+    entry: QueueEntry,
+    location: number,
+    message: Uint8Array,
+  ): void {
+    const { commitLogOffset, storedAt, tag, order } = entry;
+    if (location < this.buffer.from) return;
+    this.buffer.add(copyTable, [
+      topic[0],
+      topic[1] + queue,
+      offset,
+      location,
+      storedAt,
+      tag,
+      order,
+      commitLogOffset,
+    ]);
+    this.addKeys(topic, { ...entry, commitLogOffset: location }, message);
   }
 
   /** Works on the encoded properties, because every broker does this for every message. */

@@ -16,6 +16,8 @@ export const pageFields = { level: 1, end: 2, records: 3 } as const;
 export const footerBytes = 256;
 const magic = 0x716c_6931; // "qli1"
 const footerPage = -1;
+/** The footer's last double is the number of tables. It is 0 in the files of releases that had three. */
+const tableCountField = footerBytes / 8 - 1;
 
 /** The pages of a table, from `first` up to its root. An empty table has none, and `root` is below `first`. */
 export interface TablePages {
@@ -55,6 +57,7 @@ export const pageChecksum = (page: Float64Array, seed: number, number: number): 
 export function encodeFooter({ pageBytes, tables }: Footer, seed: number): Float64Array {
   const footer = new Float64Array(footerBytes / 8);
   footer.set([0, magic, pageBytes, ...tables.flatMap(({ first, root }) => [first, root])]);
+  footer[tableCountField] = tables.length;
   footer[0] = pageChecksum(footer, seed, footerPage);
   return footer;
 }
@@ -65,9 +68,11 @@ export function decodeFooter(bytes: Uint8Array, seed: number): Footer | undefine
   const [checksum, found, pageBytes = 0, ...pages] = footer;
   if (bytes.length !== footerBytes || found !== magic || checksum !== pageChecksum(footer, seed, footerPage))
     return undefined;
-  const tables = layouts.map(({ number }) => ({
-    first: pages[2 * number] ?? 0,
-    root: pages[2 * number + 1] ?? 0,
-  }));
+  const count = footer[tableCountField] || 3;
+  const tables = layouts.map(({ number }) =>
+    number < count
+      ? { first: pages[2 * number] ?? 0, root: pages[2 * number + 1] ?? 0 }
+      : { first: 0, root: -1 },
+  );
   return { pageBytes, tables };
 }

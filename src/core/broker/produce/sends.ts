@@ -52,7 +52,7 @@ import {
 } from "../state/entries.ts";
 import { isGroupTopic, isRetryTopic } from "../state/origins.ts";
 import { type QueueCounts, queueOfGroup, queuesInUse, readableQueue } from "../state/placement.ts";
-import { respondAfter } from "../steps.ts";
+import { readById, respondAfter } from "../steps.ts";
 import { halfOf, isHalf } from "../transactions/half-messages.ts";
 import { delayOfLevel, delayOfRetry, dueOf } from "./delay.ts";
 import { RoundRobin } from "./round-robin.ts";
@@ -343,16 +343,14 @@ export class Sends {
       else this.context.statistics.sentBack(message.topic, group);
     };
     const { context } = this;
-    function* countAndRetry(bytes: Uint8Array): Task<undefined> {
+    function* countAndRetry(): Task<RemotingResponse | undefined> {
+      const bytes = yield* readById(context, reply, Number(offset));
+      if (bytes === undefined) return refuse(responseCodes.systemError, "the message no longer exists");
       const message = decodeMessage(bytes);
       const popped = yield* poppedAttemptsOf(context, group, { ...message, commitLogOffset: Number(offset) });
-      retry(bytes, { ...message, reconsumed: popped ?? message.reconsumed });
+      return void retry(bytes, { ...message, reconsumed: popped ?? message.reconsumed });
     }
-    context.log.readFor(reply, [Number(offset)], 1, ([bytes]) =>
-      bytes === undefined
-        ? reply(refuse(responseCodes.systemError, "the message no longer exists"))
-        : respondAfter(reply, countAndRetry(bytes)),
-    );
+    respondAfter(reply, countAndRetry());
   }
 
   /**

@@ -137,6 +137,9 @@ export const forceAttribute = "+force=true";
 export const defaultTraceTopic = "RMQ_SYS_TRACE_TOPIC";
 export const retryTopicOf = (group: string): string => `%RETRY%${group}`;
 export const deadLetterTopicOf = (group: string): string => `%DLQ%${group}`;
+/** Tools read messages under these names. They need not be created, and no message waits for them. */
+export const isBuiltInGroup = (group: string): boolean =>
+  group === "" || group === "TOOLS_CONSUMER" || group.startsWith("CID_RMQ_SYS_");
 export const topicNameRule: RegExp = /^[%|a-zA-Z0-9_-]{1,127}$/;
 /** A group name is valid if the name of its retry topic is. */
 export const isGroupName = (group: string): boolean =>

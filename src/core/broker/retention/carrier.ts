@@ -5,82 +5,117 @@ import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
 import { asDelivered } from "../import/apache-import.ts";
 import { aboutMessage } from "../objects.ts";
-import { decodeMessage, encodeMessage } from "../protocol/message.ts";
+import { decodeMessage, encodeMessage, withOffsets } from "../protocol/message.ts";
 import { messageEntry } from "../state/entries.ts";
+import { trimQueues } from "./expiry.ts";
 import { type Owed, OwedMessages } from "./owed-messages.ts";
+import { RetentionPlan } from "./retention-plan.ts";
 
 const retryInterval: Micros = second;
 const warningInterval: Micros = 600 * second;
 /** The longest that `isPremature` delays a copy. */
 const recopyInterval: Micros = 600 * second;
+const olderMember =
+  "a member is down, runs an older version or has compatibleWith. Start every member with this version and without that setting, or remove that member";
 
 /**
  * Keeps retention from deleting the messages that the group still owes. Retention asks before it deletes
  * entries. The leader copies their waiting messages to the end of the log, and only then agrees.
+ *
+ * Unless a limit forces the deletion, it also copies the unfinished messages in the queues, and then trims the queues
+ * before it agrees. The state machine checks that trim, so no group can come to need an entry that is about to go.
  */
 export class Carrier {
   /** Whether the last attempt has left expired entries in place. */
   isHolding = false;
+  readonly plan: RetentionPlan;
   private readonly context: BrokerContext;
-  /** The commit log offsets before which retention wants to delete: in a legacy master's files, and in the log. */
-  private legacyStart = 0;
-  private logStarts: readonly number[] = [];
   /** No entry before this commit log offset is needed. */
   private cleared = 0;
   private search: OwedMessages | undefined;
   private nextAttempt: Micros = 0;
   private nextWarning: Micros = 0;
-  /** The latest generation of copies: where and when it began, and its size. */
+  /** The latest generation of copies under a limit: where and when it began, and its size. */
   private copies = { from: -1, appliedBytes: 0, at: 0, bytes: 0 };
 
   constructor(context: BrokerContext) {
     this.context = context;
     const base = context.state.firstCommitLogOffset;
-    context.state.neededFrom = (starts) => {
-      this.logStarts = starts.map((index) => base + index);
+    this.plan = new RetentionPlan(context);
+    context.state.neededFrom = (starts, outlook) => {
+      this.plan.logExpires(starts, outlook);
       // If the entries are kept after all, consumers may pop their messages again.
-      this.cleared = Math.min(this.cleared, this.logStarts.at(-1) ?? this.legacyStart);
+      this.cleared = Math.min(this.cleared, this.plan.starts.at(-1) ?? 0);
       return this.cleared - base;
     };
   }
 
   /** Call when the broker becomes the leader. */
   reset(): void {
-    this.legacyStart = 0;
-    this.logStarts = [];
+    this.plan.reset();
     this.cleared = 0;
     this.search = undefined;
   }
 
   /** Whether a legacy master's messages before an offset may be deleted. If not, they are carried forward. */
   mayDeleteLegacy(before: number): boolean {
-    this.legacyStart = Math.min(before, this.context.state.firstCommitLogOffset);
-    return this.legacyStart <= this.cleared;
+    const legacyStart = Math.min(before, this.context.state.firstCommitLogOffset);
+    this.plan.legacyExpires(legacyStart);
+    return legacyStart <= this.cleared;
   }
 
   /** Carries at most one batch forward. @returns whether to continue at once. */
   *step(): Task<boolean> {
-    const { clock } = this.context;
+    const { context, plan } = this;
+    const { clock } = context;
     // The oldest part comes first: on a full disk, deleting it frees the space for the next one's copies.
-    const before = [this.legacyStart, ...this.logStarts].find((start) => start > this.cleared);
+    const before = plan.starts.find((start) => start > this.cleared);
     this.isHolding &&= before !== undefined;
     if (before === undefined || clock.monotonic() < this.nextAttempt) return false;
-    const search = this.search ?? new OwedMessages(this.context, before);
+    const keepsUnfinished = !plan.isForced(before);
+    if (keepsUnfinished && !this.mayKeep(before)) return false;
+    const resumed = this.search?.keepsUnfinished === keepsUnfinished ? this.search : undefined;
+    const search = resumed ?? new OwedMessages(context, before, keepsUnfinished);
     // After any failure, the search starts again. It does not find the messages that have been copied.
     this.search = undefined;
     const page = yield* search.nextPage();
     if (page === undefined) {
+      if (keepsUnfinished && !(yield* this.trim(search.before))) return false;
       this.cleared = search.before;
       this.isHolding = false;
       return true;
     }
     if (page.length === 0) yield* pause(clock, 0);
-    else if (this.isPremature(page) || !(yield* this.copy(page, search))) {
+    else if ((!keepsUnfinished && this.isPremature(page)) || !(yield* this.copy(page, search))) {
       this.nextAttempt = clock.monotonic() + retryInterval;
       return false;
     }
     this.search = search;
     return true;
+  }
+
+  /** Whether to copy the unfinished messages before a commit log offset now. */
+  private mayKeep(before: number): boolean {
+    const { state, log } = this.context;
+    // The queues still list messages that a limit has deleted.
+    if (!log.isLegacy(state.expired) && state.expired < log.firstRetained) return false;
+    if (this.plan.isApproved(before)) return true;
+    this.isHolding = false;
+    return this.plan.needsUpgrade && this.hold(olderMember);
+  }
+
+  /** @returns whether no queue refers to an entry before a commit log offset any more. */
+  private *trim(before: number): Task<boolean> {
+    const { context } = this;
+    // The search has found no unfinished message in the queues, and the expiry trims them afterwards.
+    if (context.state.format < 5) return true;
+    // The second pass only confirms, unless the state machine has refused a start.
+    for (let pass = 0; pass < 2; pass++) {
+      const trimmed = yield* trimQueues(context, { before, keepsUnfinished: true });
+      if (trimmed === 0) return true;
+    }
+    this.plan.reconsider();
+    return false;
   }
 
   /**
@@ -100,21 +135,28 @@ export class Carrier {
 
   /** @returns whether the search may continue. */
   private *copy(page: readonly Owed[], search: OwedMessages): Task<boolean> {
-    const { state, log, events, releaseBytesMax } = this.context;
-    if (state.format < 3)
-      return this.hold(
-        "a member is down or runs an older version. Start every member with this version, or remove that member",
-      );
+    const { state, log, events, releaseBytesMax, warn } = this.context;
+    if (state.format < (page[0]?.carried.kind === "queued" ? 5 : 3)) return this.hold(olderMember);
     const messages = yield* log.messages(
       page.map(({ location }) => location),
       releaseBytesMax,
     );
     const batch = page.slice(0, messages.length);
-    const entries = batch.flatMap((owed, at) => this.entryFor(owed, messages[at]) ?? []);
+    const entries: Uint8Array[] = [];
+    for (const [at, owed] of batch.entries()) {
+      const entry = this.entryFor(owed, messages[at]);
+      if (entry === undefined) continue;
+      const { id, kind } = owed.carried;
+      // Only a message from a legacy master or an earlier version can be too large. No release could deliver it.
+      if (entry.length <= entryBodyBytesMax) entries.push(entry);
+      else if (search.keepsUnfinished && kind !== "delayed")
+        return this.hold(`the one at offset ${id} is too large to be copied. Let its groups finish it`);
+      else warn(`The waiting message at offset ${id} expires, because it is too large to be copied.`);
+    }
     events?.emit({ action: "carries forward", about: batch.map(({ carried }) => aboutMessage(carried.id)) });
     if (!(yield* log.commit(entries)))
       return this.hold("the log does not accept their copies. If a disk is full, free some space");
-    this.copies.bytes += entries.reduce((sum, { length }) => sum + length, 0);
+    if (!search.keepsUnfinished) this.copies.bytes += entries.reduce((sum, { length }) => sum + length, 0);
     const unreadable = batch[messages.indexOf(undefined)];
     if (unreadable !== undefined)
       return this.hold(`the one at offset ${unreadable.location} cannot be read. Check the disk`);
@@ -127,16 +169,15 @@ export class Carrier {
 
   /** @returns undefined for a message that is unreadable, or will never be released. */
   private entryFor({ carried, location }: Owed, stored: Uint8Array | undefined): Uint8Array | undefined {
-    const { state, log, warn } = this.context;
+    const { state, log } = this.context;
     if (stored === undefined) return undefined;
+    // A search by key finds the copy, and needs its place in the queue.
+    if (carried.kind === "queued")
+      return messageEntry(withOffsets(stored, carried.offset, carried.id), { carries: carried });
     const isWrapped = carried.kind === "delayed" && log.isLegacy(location);
     const message = isWrapped ? encodeMessage(asDelivered(decodeMessage(stored))) : stored;
     if (carried.kind !== "popped" && state.deletions.isOrphan(carried.id, message)) return undefined;
-    const entry = messageEntry(message, { carries: carried });
-    if (entry.length <= entryBodyBytesMax) return entry;
-    // Only a message from a legacy master or an earlier version can be this large.
-    warn(`The waiting message at offset ${carried.id} expires, because it is too large to be copied.`);
-    return undefined;
+    return messageEntry(message, { carries: carried });
   }
 
   private hold(reason: string): false {
@@ -144,9 +185,7 @@ export class Carrier {
     this.isHolding = true;
     if (clock.monotonic() < this.nextWarning) return false;
     this.nextWarning = clock.monotonic() + warningInterval;
-    warn(
-      `Keeping expired entries, because they hold delayed messages, retries or undecided transactions, and ${reason}.`,
-    );
+    warn(`Keeping expired entries, because they hold unfinished messages, and ${reason}.`);
     return false;
   }
 }

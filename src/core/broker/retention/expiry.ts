@@ -2,12 +2,10 @@ import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
-import { expireEntry, trimEntry } from "../state/entries.ts";
-import { hasMessageBefore, type QueueStart } from "../state/queues.ts";
+import { expireEntry, type Trim, trimEntry } from "../state/entries.ts";
+import { hasMessageBefore, type Queue, type QueueStart } from "../state/queues.ts";
 import type { Carrier } from "./carrier.ts";
-
-/** Queues that are looked at in one turn, and at most in one entry. */
-const queuesPerStep = 128;
+import { findExpiring, isSystemTopic, queuesPerStep } from "./expiring.ts";
 
 /** Drops from the queues the messages that retention has deleted from the log. */
 export function* expireMessages(context: BrokerContext, carrier: Carrier): Task<void> {
@@ -19,7 +17,7 @@ export function* expireMessages(context: BrokerContext, carrier: Carrier): Task<
   if (state.format === 1) return void (yield* log.commit([expireEntry(before)]));
   // A queue that gets a message while it is trimmed to nothing needs another pass.
   for (let trimmed = 1; trimmed !== 0;) {
-    trimmed = yield* trimQueues(context, before);
+    trimmed = yield* trimQueues(context, { before });
     if (trimmed < 0) return;
   }
   let lost = 0;
@@ -38,16 +36,19 @@ export function* expireMessages(context: BrokerContext, carrier: Carrier): Task<
   yield* log.commit([trimEntry({ before, queues: [], lost })]);
 }
 
-/** @returns the number of queues that had expired messages, or -1 if an entry was refused. */
-function* trimQueues({ log, state, clock, index }: BrokerContext, before: number): Task<number> {
+/**
+ * Proposes to start each queue after its last message that is read from an entry before a commit log offset.
+ * @returns the number of queues that had such messages, or -1 if an entry was refused.
+ */
+export function* trimQueues(context: BrokerContext, trim: Omit<Trim, "queues" | "lost">): Task<number> {
+  const { log, state, clock } = context;
   const queues: QueueStart[] = [];
   let [visited, trimmed] = [0, 0];
-  const commit = (): Task<boolean> => log.commit([trimEntry({ before, queues: queues.splice(0) })]);
+  const commit = (): Task<boolean> => log.commit([trimEntry({ ...trim, queues: queues.splice(0) })]);
   for (const queue of state.queues.all()) {
-    if (hasMessageBefore(queue, before)) {
-      const next = yield* index.firstWith(queue, "commitLogOffset", before);
-      const oldest = next && { oldest: { commitLogOffset: next.commitLogOffset, storedAt: next.storedAt } };
-      queues.push({ topic: queue.topic, queue: queue.id, first: next?.offset ?? queue.end, ...oldest });
+    const start = hasMessageBefore(queue, trim.before) && (yield* startOf(context, queue, trim.before));
+    if (start) {
+      queues.push(start);
       trimmed += 1;
     }
     if (++visited % pageSize(queuesPerStep) !== 0) continue;
@@ -55,4 +56,20 @@ function* trimQueues({ log, state, clock, index }: BrokerContext, before: number
     else if (!(yield* commit())) return -1;
   }
   return queues.length === 0 || (yield* commit()) ? trimmed : -1;
+}
+
+/** @returns undefined if the queue's start stays. */
+function* startOf(context: BrokerContext, queue: Queue, before: number): Task<QueueStart | undefined> {
+  const { parts, young } = yield* findExpiring(context, queue, before);
+  const first = parts.at(-1)?.to;
+  if (first === undefined) return undefined;
+  const [next] =
+    first === (young?.offset ?? queue.end) ? [young] : yield* context.index.entries(queue, first, 1);
+  return {
+    topic: queue.topic,
+    queue: queue.id,
+    first,
+    ...(next && { oldest: { commitLogOffset: next.commitLogOffset, storedAt: next.storedAt } }),
+    ...(context.state.format >= 5 && isSystemTopic(context, queue.topic) && { isSystemTopic: true }),
+  };
 }

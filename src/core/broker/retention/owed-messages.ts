@@ -2,12 +2,13 @@ import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
 import type { BrokerContext } from "../context.ts";
-import { isIncomplete } from "../index/message-index.ts";
+import { isIncomplete, type Located } from "../index/message-index.ts";
 import type { Scheduled } from "../index/run-builder.ts";
 import type { ScheduleKey } from "../state/delayed-messages.ts";
 import type { Receipt } from "../state/deliveries.ts";
 import type { Carried } from "../state/entries.ts";
 import { hasMessageBefore, type Queue, retains } from "../state/queues.ts";
+import { QueuedMessages } from "./queued-messages.ts";
 
 /** A message that waits, and the commit log offset of the entry that holds it. */
 export interface Owed {
@@ -20,11 +21,15 @@ const pageMax = 256;
 
 /**
  * A search for the waiting messages whose entries are before a commit log offset: delayed messages and retries,
- * half messages, and popped messages that are not acknowledged. The state may change between two pages.
+ * half messages, and popped messages that are not acknowledged. Unless a limit forces the deletion, it begins with the
+ * messages that groups need in their queues. The state may change between two pages.
  */
 export class OwedMessages {
   readonly before: number;
+  readonly keepsUnfinished: boolean;
   private readonly context: BrokerContext;
+  /** Undefined once the queues have been searched. They come first, because a message may be popped meanwhile. */
+  private queued: QueuedMessages | undefined;
   /** Undefined once the schedule has been searched. Postponing a message only moves it further back. */
   private scheduleStart: ScheduleKey | undefined = { due: Number.MIN_SAFE_INTEGER, message: 0 };
   /** The offsets of half messages, and then the messages in flight. */
@@ -33,19 +38,24 @@ export class OwedMessages {
   /** Whether the last popped message was too young, and so are all later ones in its queue. */
   private isQueueDone = false;
 
-  constructor(context: BrokerContext, before: number) {
+  constructor(context: BrokerContext, before: number, keepsUnfinished: boolean) {
     this.context = context;
     this.before = before;
+    this.keepsUnfinished = keepsUnfinished;
+    this.queued = keepsUnfinished ? new QueuedMessages(context, before) : undefined;
     this.others = this.halvesAndDeliveries();
   }
 
   /** @returns undefined at the end. An earlier page may be empty. */
   *nextPage(): Task<readonly Owed[] | undefined> {
+    const queued = this.queued && (yield* this.queued.nextPage());
+    if (queued !== undefined) return queued;
+    this.queued = undefined;
     const { deferred, scheduleStart } = this;
     this.deferred = [];
     const page =
       deferred.length > 0 ? deferred : yield* scheduleStart ? this.delayed(scheduleStart) : this.undelayed();
-    return page?.filter(({ location }) => location < this.before && this.isRetained(location));
+    return page?.filter(({ location }) => this.isRetained(location));
   }
 
   /** An earlier version may have deleted the entry of a waiting message. */
@@ -54,11 +64,11 @@ export class OwedMessages {
     return location >= state.expired && (log.isLegacy(location) || location >= log.firstRetained);
   }
 
-  /** Returns the end of a page to the search. Delayed messages are looked up again, because they may be released. */
+  /** Returns the end of a page to the search. Delayed and queued messages are looked up again. */
   defer(rest: readonly Owed[]): void {
     const first = rest[0]?.carried;
     if (first?.kind === "delayed") this.scheduleStart = { due: first.due, message: first.id };
-    else this.deferred = rest;
+    else if (first?.kind !== "queued") this.deferred = rest;
   }
 
   private *delayed(start: ScheduleKey): Task<readonly Owed[]> {
@@ -82,10 +92,13 @@ export class OwedMessages {
     const old = page.slice(0, size).filter(({ message }) => message < this.before);
     const locations = yield* index.locateScheduled(old, log.firstRetained);
     this.scheduleStart = page[size];
-    return old.map(({ message: id, due }, at) => ({
-      carried: { kind: "delayed", id, due, sweeps },
-      location: locations[at] as number,
-    }));
+    return old.flatMap(({ message: id, due }, at) =>
+      this.ifExpiring({ kind: "delayed", id, due, sweeps }, locations[at] as number),
+    );
+  }
+
+  private ifExpiring(carried: Carried, location: number): readonly Owed[] {
+    return location < this.before ? [{ carried, location }] : [];
   }
 
   private *halvesAndDeliveries(): Generator<number | Omit<Receipt, "attempt">> {
@@ -109,13 +122,13 @@ export class OwedMessages {
       if (done === true) return count === 0 ? undefined : page;
       if (typeof value !== "number") page.push(...(yield* this.popped(value)));
       else if (transactions.pending.has(String(value)))
-        page.push({ carried: { kind: "half", id: value }, location: transactions.locate(value) });
+        page.push(...this.ifExpiring({ kind: "half", id: value }, transactions.locate(value)));
     }
     return page;
   }
 
   /** @returns undefined for a message that has left the log, but not yet its queue. Its records cannot be rebuilt. */
-  private *idAt(queue: Queue, offset: number): Task<number | undefined> {
+  private *entryAt(queue: Queue, offset: number): Task<Located | undefined> {
     const { state, index } = this.context;
     const hasGap = (): boolean =>
       state.index
@@ -123,32 +136,32 @@ export class OwedMessages {
         .some(({ from, to }) => this.isRetained(from) || this.isRetained(to));
     const hadGap = hasGap();
     try {
-      return (yield* index.entries(queue, offset, 1))[0]?.commitLogOffset;
+      return (yield* index.entries(queue, offset, 1))[0];
     } catch (error) {
       if (!isIncomplete(error) || hadGap || hasGap()) throw error;
       return undefined;
     }
   }
 
-  /** Like a released message, one that is visible again gets one more retention period. */
+  /** Under a limit, a message that is visible again gets one more retention period, like a released one. */
   private *popped(message: Omit<Receipt, "attempt">): Task<readonly Owed[]> {
     const { state, clock } = this.context;
     const { group, topic, offset } = message;
     const delivery = state.deliveries.find(message);
     if (delivery === undefined) return [];
     const { until, copy } = delivery;
-    const isVisible = until * millisecond <= clock.wall();
-    if (isVisible && (copy?.lapsedAt === until || state.format < 3)) return [];
+    const hasLapsed = !this.keepsUnfinished && until * millisecond <= clock.wall();
+    if (hasLapsed && (copy?.lapsedAt === until || state.format < 3)) return [];
     const queue = state.queue(topic, message.queue);
     const mayBeOld = copy === undefined && retains(queue, offset) && hasMessageBefore(queue, this.before);
-    const id = mayBeOld ? yield* this.idAt(queue, offset) : copy?.id;
+    const entry = mayBeOld ? yield* this.entryAt(queue, offset) : undefined;
+    const id = entry?.commitLogOffset ?? copy?.id;
     this.isQueueDone = id === undefined ? retains(queue, offset) && !mayBeOld : id >= this.before;
-    if (id === undefined) return [];
-    return [
-      {
-        carried: { kind: "popped", id, group, offset, ...(isVisible && { lapsedAt: until }) },
-        location: copy?.at ?? id,
-      },
-    ];
+    if (id === undefined || id >= this.before) return [];
+    const carried = { kind: "popped", id, group, offset, ...(hasLapsed && { lapsedAt: until }) } as const;
+    // Even if the queue has a recent copy, the expiry of later messages may drop it from there.
+    return entry === undefined
+      ? this.ifExpiring(carried, copy?.at ?? id)
+      : [{ carried, location: entry.location }];
   }
 }

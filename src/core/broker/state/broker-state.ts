@@ -1,5 +1,11 @@
 import { putU64 } from "../../base/bytes.ts";
-import { type Application, type Command, type DerivedFiles, noOutcome } from "../../commitlog/application.ts";
+import {
+  type Application,
+  type Command,
+  type DerivedFiles,
+  noOutcome,
+  type RetentionOutlook,
+} from "../../commitlog/application.ts";
 import { type Capacity, defaultCapacity } from "../capacity.ts";
 import type { ImportedState } from "../import/apache-import.ts";
 import { IndexStore } from "../index/index-store.ts";
@@ -34,11 +40,13 @@ import {
   toJson,
   topicWithDefaults,
 } from "./entries.ts";
+import { ExpiredCounts } from "./expired-counts.ts";
 import { MemoryQueues } from "./format-1/memory-queues.ts";
 import { type GroupDeletion, GroupState, type GroupUpdate, type OffsetReset } from "./group-state.ts";
 import { LockTable } from "./lock-table.ts";
+import { ownerOf } from "./origins.ts";
 import { movesGroups, Placement } from "./placement.ts";
-import { type Queue, Queues, queueKey } from "./queues.ts";
+import { isCurrent, type Queue, type QueueStart, Queues, queueKey, retains } from "./queues.ts";
 import { Readers } from "./readers.ts";
 import { resizeHazardOf } from "./resize-hazards.ts";
 import { ScheduledRetries } from "./scheduled-retries.ts";
@@ -46,13 +54,14 @@ import { StateTables, type Table } from "./state-tables.ts";
 import { type Adoption, type Take, windowOf } from "./takes.ts";
 import { TopicDeletions } from "./topic-deletions.ts";
 import { TransactionTable } from "./transaction-table.ts";
+import { countUndelivered, mayStartAt, noGroup, waitersOf } from "./unfinished.ts";
 
 /** The size of a topic in a registration, excluding its name, which appears twice. */
 const registeredTopicBytes = 90;
 
 /** The first line of a snapshot from format 2 on. */
 interface SnapshotHead {
-  readonly version: 2 | 3 | 4;
+  readonly version: 2 | 3 | 4 | 5;
   readonly expired: number;
   readonly schedule: ScheduleProgress;
 }
@@ -91,6 +100,7 @@ export class BrokerState implements Application {
   readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
   readonly scheduledRetries: ScheduledRetries = new ScheduledRetries(this.tables);
   readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
+  readonly expiredCounts: ExpiredCounts = new ExpiredCounts(this.tables);
   /**
    * The format once `formatOne` is gone. Only an entry raises it, so all brokers change their rules at the
    * same point.
@@ -134,7 +144,7 @@ export class BrokerState implements Application {
   parked: (receipt: Receipt) => void = () => undefined;
   topicsChanged: () => void = () => undefined;
   topicDeleted: (topic: string) => void = () => undefined;
-  neededFrom: (starts: readonly number[]) => number = () => 0;
+  neededFrom: (starts: readonly number[], outlook: RetentionOutlook) => number = () => 0;
   roleChanged: () => void = () => undefined;
   /** Called with the commit log offset before which nothing will be read again. */
   forgotten: (commitLogOffset: number) => void = () => undefined;
@@ -144,6 +154,7 @@ export class BrokerState implements Application {
   constructor(firstCommitLogOffset = 0, capacity: Capacity = defaultCapacity) {
     this.capacity = capacity;
     this.deliveries = new Deliveries(capacity, this.tables);
+    this.deliveries.onExpired = ({ group, topic }, count) => this.countExpired(group, topic, count);
     this.groups = new GroupState(this.tables, capacity.groupsMax);
     this.formatOne = new MemoryQueues(capacity);
     this.firstCommitLogOffset = firstCommitLogOffset;
@@ -159,7 +170,7 @@ export class BrokerState implements Application {
   }
 
   /** The format of the entries and snapshots that the group writes. */
-  get format(): 1 | 2 | 3 | 4 {
+  get format(): 1 | SnapshotHead["version"] {
     return this.formatOne === undefined ? this.version : 1;
   }
 
@@ -272,9 +283,9 @@ export class BrokerState implements Application {
         if (this.version < 3) this.version = 3;
         return void this.upgrade();
       case kinds.upgradeToFour:
-        this.version = 4;
-        this.deliveries.upgrade();
-        return void this.upgrade();
+        return void this.upgradeTo(4);
+      case kinds.upgradeToFive:
+        return void this.upgradeTo(5);
       case kinds.trim:
         return void this.trim(fromJson<Trim>(content));
       case kinds.postpone:
@@ -349,8 +360,24 @@ export class BrokerState implements Application {
     if (this.formatOne !== undefined) this.expire(before);
   }
 
-  private trim({ before, queues, lost }: Trim): void {
-    for (const queue of queues) this.queues.trim(queue, before);
+  private trimQueue(start: QueueStart, { before, keepsUnfinished }: Trim): void {
+    const { topic, first, isSystemTopic = false } = start;
+    const queue = this.queue(topic, start.queue);
+    if (!isCurrent(start, queue, before)) return;
+    // A group may have started, or been reset, since the leader looked.
+    if (keepsUnfinished && !mayStartAt(this, queue, first, before)) return;
+    for (const group of keepsUnfinished ? [] : waitersOf(this, topic, isSystemTopic))
+      this.countExpired(group, topic, countUndelivered(this, group, queue, first));
+    this.queues.trim(start);
+  }
+
+  private countExpired(group: string, topic: string, count: number): void {
+    if (this.format >= 5) this.expiredCounts.add({ group, topic, count, at: this.position });
+  }
+
+  private trim(trim: Trim): void {
+    const { before, queues, lost } = trim;
+    for (const start of queues) this.trimQueue(start, trim);
     if (lost === undefined || before <= this.expired) return;
     expireSchedule(this.schedule, before, lost);
     const { deletions, topics } = this;
@@ -365,6 +392,13 @@ export class BrokerState implements Application {
     this.expired = before;
     this.index.expire(before);
     this.forgotten(before);
+  }
+
+  /** Two leaders may each have proposed a format, so it is never lowered. */
+  private upgradeTo(version: 4 | 5): void {
+    if (this.version < version) this.version = version;
+    this.deliveries.upgrade();
+    this.upgrade();
   }
 
   /** Moves the schedule to the index. The queues are there already. */
@@ -461,6 +495,7 @@ export class BrokerState implements Application {
     this.placement.forgetTopic(name);
     this.scheduledRetries.forgetTopic(name);
     this.formatOne?.forgetTopic(name);
+    this.expiredCounts.forget({ group: ownerOf(name) ?? noGroup, topic: name });
     for (const group of this.readers.groupsOf(name).keys())
       this.forgetReader(group, name, this.format >= 3 ? 0 : undefined);
     this.topicDeleted(name);
@@ -475,6 +510,7 @@ export class BrokerState implements Application {
         this.groups.setPendingReset({ group, topic, queue }, resetTo);
     }
     this.deliveries.forget(group, topic);
+    this.expiredCounts.forget({ group, topic });
     this.readers.remove(group, topic);
   }
 
@@ -524,7 +560,14 @@ export class BrokerState implements Application {
     const { id } = carried;
     const { position } = this;
     const { topic, queue } = addressOf(message);
-    if (carried.kind === "popped") {
+    if (carried.kind === "queued") {
+      const { offset, storedAt, tag, order, pass } = carried;
+      const extent = this.queue(topic, queue);
+      if (!holds(extent, id) || !retains(extent, offset)) return refusals.stale;
+      this.queues.carry(extent, { offset, at: position, pass });
+      const entry = { commitLogOffset: id, storedAt, tag, order };
+      this.records.requeued({ topic: extent.topicId, queue, offset }, entry, position, message);
+    } else if (carried.kind === "popped") {
       const { group, offset, lapsedAt } = carried;
       if (this.deletions.isDeletedSince(topic, id)) return refusals.noTopic;
       const copy = { id, at: position, ...(lapsedAt !== undefined && { lapsedAt }) };

@@ -97,6 +97,8 @@ function setNext({ next }: Progress, queue: number, offset: number): void {
 export class Deliveries {
   /** Lets the leader notice a reset during a read. It is not part of the replicated state. */
   resetCount = 0;
+  /** Called with the number of open deliveries that are closed because their messages have expired. */
+  onExpired: (subscription: Subscription, count: number) => void = () => undefined;
   /**
    * By consumer group and topic. Changes go through `edit`, which preserves the row for a snapshot in
    * progress.
@@ -266,6 +268,7 @@ export class Deliveries {
       const subscription = { group, topic: holderOf(take, delivery) };
       if (delivery.offset < firstOf(delivery.queue, subscription.topic) && !hasCopy(delivery, expired)) {
         this.close(subscription, delivery);
+        this.onExpired(subscription, 1);
         continue;
       }
       const redelivery = {
@@ -409,16 +412,17 @@ export class Deliveries {
       for (let queue = 0; queue < next.length && open.size > 0; queue++) {
         const first = firstOf(queue, subscription.topic);
         const kept: number[] = [];
-        let hasExpired = false;
+        let expiredCount = 0;
         for (const delivery of open.from(queue, 0)) {
           if (delivery.offset >= first) break;
           // A consumer may still acknowledge a message that it has received.
           const isVisible = delivery.until === (delivery.copy?.lapsedAt ?? 0);
           if (hasCopy(delivery, expired) || !isVisible) kept.push(delivery.offset);
-          else hasExpired = true;
+          else expiredCount += 1;
         }
+        this.onExpired(subscription, expiredCount);
         let offset = 0;
-        for (const end of hasExpired ? [...kept, first] : []) {
+        for (const end of expiredCount > 0 ? [...kept, first] : []) {
           if (offset < end) this.closeRange({ ...subscription, queue, offset }, end);
           offset = end + 1;
         }

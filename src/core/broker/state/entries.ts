@@ -1,9 +1,11 @@
 import { getU16, getU64, putU16 } from "../../base/bytes.ts";
 import { borrowingUtf8 } from "../../base/utf8.ts";
 import { noOutcome } from "../../commitlog/application.ts";
+import type { QueueEntry } from "../index/run-builder.ts";
 import { remembering, transientBytes } from "../protocol/buffers.ts";
 import { permissions, propertyNames } from "../protocol/codes.ts";
 import { encodeMessage, hashOf, type NewMessage } from "../protocol/message.ts";
+import type { CopiedRange } from "./copied-ranges.ts";
 import type { Sweep } from "./delayed-messages.ts";
 import type { Receipt } from "./deliveries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
@@ -87,6 +89,9 @@ export type Carried = { readonly id: number } & (
   | { readonly kind: "delayed"; readonly due: number; readonly sweeps: number }
   | ({ readonly kind: "popped" } & Omit<Receipt, "attempt" | "topic" | "queue"> &
       Pick<DeliveryCopy, "lapsedAt">)
+  /** From format 5: a message that stays in its queue, with what the index has on it. */
+  | ({ readonly kind: "queued"; readonly offset: number } & Omit<QueueEntry, "commitLogOffset"> &
+      Pick<CopiedRange, "pass">)
 );
 
 /** The hashes by which queues and consumers select a message without reading it. */
@@ -114,6 +119,7 @@ export const kinds = {
   upgradeToFour: 12,
   adoption: 13,
   acknowledgements: 14,
+  upgradeToFive: 15,
   groups: 16,
   deleteGroup: 17,
   reset: 18,
@@ -195,6 +201,8 @@ export const upgradeEntry: Uint8Array = entry(kinds.upgrade, noOutcome);
 export const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
 /** Switches the group to format 4, from any earlier format. */
 export const upgradeToFourEntry: Uint8Array = entry(kinds.upgradeToFour, noOutcome);
+/** Switches the group to format 5, from any earlier format. */
+export const upgradeToFiveEntry: Uint8Array = entry(kinds.upgradeToFive, noOutcome);
 
 /** The first entries of a restored group. A snapshot in format 1 could not hold the gaps in its offsets. */
 export const restoreEntries = (atMs: number): readonly Uint8Array[] => [
@@ -206,6 +214,11 @@ export const restoreEntries = (atMs: number): readonly Uint8Array[] => [
 export interface Trim {
   readonly before: number;
   readonly queues: readonly QueueStart[];
+  /**
+   * From format 5: the entries before `before` are still in the log, and a queue is trimmed only if no group loses a
+   * message by that.
+   */
+  readonly keepsUnfinished?: true;
   /** Marks the last step: the number of delayed messages that expire without having been released. */
   readonly lost?: number;
 }

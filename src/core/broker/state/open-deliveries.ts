@@ -102,6 +102,11 @@ export class OpenDeliveries {
     }
   }
 
+  /** Counts the deliveries of a place's queue that are before it. */
+  countBefore(place: Place): number {
+    return this.all.count(before(place)) - this.all.count(before({ queue: place.queue, offset: 0 }));
+  }
+
   isHeld(queue: number, order: number): boolean {
     return this.held.has(heldKey({ queue, order }));
   }

@@ -16,6 +16,15 @@ export const isRetryTopic = (topic: string): boolean => topic.startsWith(retryPr
 export const isGroupTopic = (topic: string): boolean =>
   isRetryTopic(topic) || topic.startsWith(deadLetterPrefix);
 
+/** The consumer group whose retries or dead letters a topic holds. */
+export const ownerOf = (topic: string): string | undefined =>
+  isGroupTopic(topic)
+    ? topic.slice((isRetryTopic(topic) ? retryPrefix : deadLetterPrefix).length)
+    : undefined;
+/** Whether RocketMQ reserves a topic for its own records, such as traces and timers. */
+export const isBookkeepingTopic = (topic: string): boolean =>
+  topic === scheduleTopic || /^rmq_sys_/i.test(topic);
+
 function originPropertyOf(topic: string): string | undefined {
   if (isGroupTopic(topic)) return propertyNames.retryTopic;
   return holdingTopics.has(topic) ? propertyNames.realTopic : undefined;

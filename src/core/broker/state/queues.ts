@@ -1,5 +1,6 @@
 import { type TopicId, topicIdOf } from "../index/layouts.ts";
 import type { QueueEntry } from "../index/run-builder.ts";
+import { type CopiedRange, type CopiedRanges, noCopies, rangesFrom, withCopy } from "./copied-ranges.ts";
 import { checkEnqueued, checkExpired } from "./invariants.ts";
 import type { StateTables, Table } from "./state-tables.ts";
 
@@ -41,6 +42,8 @@ export interface Queue {
   readonly newest: Stored;
   /** Store times ascend between these, which allows a binary search. Empty before format 3. */
   readonly clockSteps: readonly ClockStep[];
+  /** The retained messages that have been carried forward. They keep their ids. Empty before format 5. */
+  readonly copies: CopiedRanges;
 }
 
 /** A queue's oldest message after an expiry. Without `oldest`, the queue had no later message when the leader looked. */
@@ -49,6 +52,8 @@ export interface QueueStart {
   readonly queue: number;
   readonly first: number;
   readonly oldest?: Stored;
+  /** From format 5: without a consumer group, its messages do not count as unfinished. */
+  readonly isSystemTopic?: true;
 }
 
 export const noMessage: Stored = { commitLogOffset: -1, storedAt: 0 };
@@ -61,6 +66,9 @@ interface TopicQueues {
 
 /** Id, first, end, and the commit log offset and time of the oldest and of the newest message. */
 type SavedQueue = readonly [number, number, number, number, number, number, number, ...ClockStep[]];
+
+/** By queue id. */
+type SavedCopies = { readonly [id: number]: CopiedRanges };
 
 const copyOf = ({ topicId, queues }: TopicQueues): TopicQueues => ({ topicId, queues: new Map(queues) });
 const storedOf = (commitLogOffset: number, storedAt: number): Stored => ({ commitLogOffset, storedAt });
@@ -88,11 +96,18 @@ export class Queues {
           ...clockSteps,
         ]),
       ],
-      load: ([topicId, saved], topic) => {
-        const queues = saved.map(([id, first, end, a, b, c, d, ...clockSteps]): [number, Queue] => [
-          id,
-          { topic, topicId, id, first, end, oldest: storedOf(a, b), newest: storedOf(c, d), clockSteps },
-        ]);
+      noteOf: ({ queues }): SavedCopies | undefined => {
+        const copied = [...queues.values()].filter(({ copies }) => copies.length > 0);
+        return copied.length === 0
+          ? undefined
+          : Object.fromEntries(copied.map(({ id, copies }) => [id, copies]));
+      },
+      load: ([topicId, saved], topic, note) => {
+        const queues = saved.map(([id, first, end, a, b, c, d, ...clockSteps]): [number, Queue] => {
+          const [oldest, newest] = [storedOf(a, b), storedOf(c, d)];
+          const copies = (note as SavedCopies | undefined)?.[id] ?? noCopies;
+          return [id, { topic, topicId, id, first, end, oldest, newest, clockSteps, copies }];
+        });
         return { topicId, queues: new Map(queues) };
       },
     });
@@ -111,6 +126,7 @@ export class Queues {
         oldest: noMessage,
         newest: noMessage,
         clockSteps: noSteps,
+        copies: noCopies,
       }
     );
   }
@@ -129,12 +145,18 @@ export class Queues {
     return created;
   }
 
-  set({ topic, id, first, end, oldest, newest }: Omit<Queue, "topicId" | "clockSteps">): void {
+  set({ topic, id, first, end, oldest, newest }: Omit<Queue, "topicId" | "clockSteps" | "copies">): void {
     const { topicId, queues } = this.edit(topic);
     const clockSteps = this.get(topic, id).clockSteps.filter(
       ({ before }) => first < end && before.commitLogOffset >= oldest.commitLogOffset,
     );
-    queues.set(id, { topic, topicId, id, first, end, oldest, newest, clockSteps });
+    const copies = rangesFrom(this.get(topic, id).copies, first);
+    queues.set(id, { topic, topicId, id, first, end, oldest, newest, clockSteps, copies });
+  }
+
+  /** Makes an entry the one from which a retained message is read. */
+  carry(queue: Queue, copy: Pick<CopiedRange, "at" | "pass"> & { readonly offset: number }): void {
+    this.edit(queue.topic).queues.set(queue.id, { ...queue, copies: withCopy(queue.copies, copy) });
   }
 
   /** @returns the queue with the message as its newest. */
@@ -160,16 +182,15 @@ export class Queues {
       oldest: first === end ? newest : before.oldest,
       newest,
       clockSteps: isStep ? [...clockSteps, { before: before.newest, after: newest }] : clockSteps,
+      copies: before.copies,
     };
     queues.set(id, queue);
     return queue;
   }
 
-  /** Drops a queue's messages before a commit log offset, unless the queue has changed since the leader looked. */
-  trim({ topic, queue: id, first, oldest }: QueueStart, before: number): void {
+  /** Drops a queue's oldest messages. Check `isCurrent` first. */
+  trim({ topic, queue: id, first, oldest }: QueueStart): void {
     const queue = this.get(topic, id);
-    // A topic that was created again has no such messages.
-    if (!hasMessageBefore(queue, before) || (oldest === undefined && first !== queue.end)) return;
     const trimmed = {
       ...queue,
       first,
@@ -187,5 +208,12 @@ export class Queues {
 
 export const hasMessageBefore = ({ first, end, oldest }: Queue, commitLogOffset: number): boolean =>
   first < end && oldest.commitLogOffset < commitLogOffset;
+
+/**
+ * Whether a start that the leader chose for the expiry before a commit log offset still fits its queue. A topic that
+ * was created again has no such messages.
+ */
+export const isCurrent = ({ first, oldest }: QueueStart, queue: Queue, before: number): boolean =>
+  hasMessageBefore(queue, before) && first > queue.first && (oldest !== undefined || first === queue.end);
 
 export const retains = ({ first, end }: Queue, offset: number): boolean => offset >= first && offset < end;

@@ -17,6 +17,8 @@ const countMax = 64;
  * the only one that can decide.
  */
 const othersOneIn = 4;
+/** Checks of one transaction that the rotation remembers. A multiple of `othersOneIn`. */
+const askedMax = 64;
 
 /** A gRPC producer of one topic. A proxy that does not name its producers counts as one. */
 interface Producer {
@@ -41,15 +43,23 @@ export class ProxyChecks {
   private readonly producers = new Map<string, readonly Producer[]>();
   /** By topic: the checks that wait for any producer. */
   private readonly unassigned = new Map<string, Set<number>>();
-  /** By transaction: who has received each of its checks. */
+  /** By transaction: who has received each of its latest checks. */
   private readonly asked = new Map<number, readonly Producer["id"][]>();
 
-  constructor(context: BrokerContext) {
+  private readonly received: (offsets: readonly number[]) => void;
+
+  /** @param received is called for checks that go to a producer which is known to have a checker. */
+  constructor(context: BrokerContext, received: (offsets: readonly number[]) => void) {
     this.context = context;
+    this.received = received;
     context.state.transactions.onDecided = (topic, offset) => {
       this.withdraw(topic, offset);
       this.asked.delete(offset);
     };
+  }
+
+  hasProducer(topic: string): boolean {
+    return this.producers.has(topic);
   }
 
   add(topic: string, offset: number): void {
@@ -117,14 +127,18 @@ export class ProxyChecks {
     this.endPoll(topic, producer, reply);
     const locations = offsets.map((offset) => state.transactions.locate(offset));
     log.readFor(reply, locations, releaseBytesMax, (messages) => {
+      const sent: number[] = [];
       const halves = offsets.slice(0, messages.length).flatMap((offset, at) => {
         const half = messages[at];
         // It may have been decided during the read.
         if (!producer.due.delete(offset) || half === undefined) return [];
-        this.asked.set(offset, [...(this.asked.get(offset) ?? []), producer.id]);
+        const asked = [...(this.asked.get(offset) ?? []), producer.id];
+        this.asked.set(offset, asked.length < 2 * askedMax ? asked : asked.slice(askedMax));
+        sent.push(offset);
         return [withOffsets(half, 0, offset)];
       });
       reply({ body: concatBytes(halves) });
+      if (producer.isTransactional) this.received(sent);
     });
   }
 

@@ -16,6 +16,8 @@ type Due = readonly (readonly [offset: number, Pending])[];
 interface Seen {
   readonly checks: number;
   readonly at: Micros;
+  /** When the next check was last sent, or queued for a proxy. It is not counted yet. */
+  askedAt?: Micros;
 }
 
 /** The pause between sweeps, with and without undecided transactions. */
@@ -25,7 +27,10 @@ const idleInterval: Micros = second;
 const scannedMax = 10_000;
 const dueMax = 64;
 
-/** The leader's sweep over undecided transactions: it asks their producers, and gives up after the last check. */
+/**
+ * The leader's sweep over undecided transactions: it asks their producers, and gives up after the last check. Only a
+ * check that goes to a producer counts, so a transaction outlasts any outage of its producers.
+ */
 export class TransactionChecks {
   private readonly context: BrokerContext;
   private readonly transactions: Transactions;
@@ -42,7 +47,7 @@ export class TransactionChecks {
   constructor(context: BrokerContext, transactions: Transactions) {
     this.context = context;
     this.transactions = transactions;
-    this.proxy = new ProxyChecks(context);
+    this.proxy = new ProxyChecks(context, (offsets) => this.count(offsets, () => undefined));
   }
 
   start(): void {
@@ -72,16 +77,30 @@ export class TransactionChecks {
   }
 
   private step(): void {
-    const { state, messaging, log } = this.context;
+    const { state, log } = this.context;
     const due = this.nextDue();
     const expired = due.flatMap(([offset, { copy = offset }]) => (copy < state.expired ? [offset] : []));
     const retained = due.filter(([offset, { copy = offset }]) => copy >= state.expired);
-    const isSpent = ([, { checks }]: Due[number]): boolean => checks >= messaging.transactionChecksMax;
+    const isSpent = ([, pending]: Due[number]): boolean => this.isSpent(pending);
     this.isBusy = true;
     this.transactions.discard(retained.filter(isSpent).map(([offset]) => offset));
     log.append(expired.length > 0 ? [abortEntry({ offsets: expired, decision: "discarded" })] : [], () =>
       this.check(retained.filter((transaction) => !isSpent(transaction))),
     );
+  }
+
+  private isSpent({ checks }: Pending): boolean {
+    return checks >= this.context.messaging.transactionChecksMax;
+  }
+
+  private hasProducer({ group, topic }: Pending): boolean {
+    return group === proxyProducerGroup
+      ? this.proxy.hasProducer(topic)
+      : this.context.clients.producers(group).length > 0;
+  }
+
+  private seenOf(offset: number): Seen | undefined {
+    return this.seen.get(offset) ?? this.seenEarlier.get(offset);
   }
 
   private nextDue(): Due {
@@ -97,8 +116,8 @@ export class TransactionChecks {
         break;
       }
       const [key, pending] = next.value;
-      if (this.isDue(Number(key), pending) || (pending.copy ?? Number(key)) < state.expired)
-        due.push([Number(key), pending]);
+      const isDue = this.isDue(Number(key), pending) && (this.isSpent(pending) || this.hasProducer(pending));
+      if (isDue || (pending.copy ?? Number(key)) < state.expired) due.push([Number(key), pending]);
     }
     return due;
   }
@@ -107,10 +126,11 @@ export class TransactionChecks {
   private isDue(offset: number, { checks, checkAt, waitMs }: Pending): boolean {
     const { clock, log, messaging } = this.context;
     const earlier = this.seenEarlier.get(offset);
-    const seen = earlier?.checks === checks ? earlier : { checks, at: clock.monotonic() };
+    const seen: Seen = earlier?.checks === checks ? earlier : { checks, at: clock.monotonic() };
     this.seen.set(offset, seen);
-    const observed = clock.monotonic() - seen.at;
-    if (checks > 0) return observed >= messaging.transactionCheckIntervalMs * millisecond;
+    const observed = clock.monotonic() - (seen.askedAt ?? seen.at);
+    if (checks > 0 || seen.askedAt !== undefined)
+      return observed >= messaging.transactionCheckIntervalMs * millisecond;
     const ageMs = Math.max(observed, log.ageOf(offset)) / millisecond;
     if (waitMs !== undefined) return ageMs >= waitMs;
     // An earlier version has recorded only the deadline, by its own clock.
@@ -119,26 +139,39 @@ export class TransactionChecks {
 
   /** Asks first and counts afterwards, so that a failover may repeat a check but cannot use one up. */
   private check(due: Due): void {
-    const { log, messaging, releaseBytesMax } = this.context;
+    const { log, releaseBytesMax } = this.context;
     const offsets = due.map(([offset]) => this.context.state.transactions.locate(offset));
     log.read(offsets, releaseBytesMax, (messages) => {
-      const asked = due.flatMap(([offset, pending], at) => {
-        const half = messages[at];
-        if (half === undefined || !this.isRunning) return [];
-        this.ask(offset, pending, half);
-        return [[offset, pending.checks] as const];
+      const received = due.flatMap(([offset, pending], at) => {
+        const [half, seen] = [messages[at], this.seenOf(offset)];
+        if (half === undefined || seen === undefined || !this.ask(offset, pending, half)) return [];
+        seen.askedAt = this.context.clock.monotonic();
+        return pending.group === proxyProducerGroup ? [] : [offset];
       });
-      const nextAt = this.now + messaging.transactionCheckIntervalMs;
-      log.append(asked.length > 0 ? [checksEntry({ due: asked, nextAt })] : [], () => this.schedule());
+      this.count(received, () => this.schedule());
     });
   }
 
-  /** As in RocketMQ, a check counts even if no producer is connected. */
-  private ask(offset: number, { group, id, topic, checks }: Pending, half: Uint8Array): void {
+  /** Counts the checks that producers have received. A late one, whose turn has been counted already, does not count. */
+  private count(offsets: readonly number[], done: () => void): void {
+    const { log, messaging } = this.context;
+    const due = offsets.flatMap((offset) => {
+      const seen = this.seenOf(offset);
+      return seen?.askedAt === undefined ? [] : [[offset, seen.checks] as const];
+    });
+    const nextAt = this.now + messaging.transactionCheckIntervalMs;
+    log.append(due.length > 0 ? [checksEntry({ due, nextAt })] : [], done);
+  }
+
+  /** @returns whether the check was sent, or queued for a proxy. */
+  private ask(offset: number, { group, id, topic, checks }: Pending, half: Uint8Array): boolean {
     const { clients, address, name, events, state } = this.context;
-    if (!state.transactions.pending.has(String(offset))) return;
+    if (!state.transactions.pending.has(String(offset))) return false;
     events?.emit({ action: "checks back", about: [aboutMessage(offset)], values: { checks } });
-    if (group === proxyProducerGroup) return this.proxy.add(topic, offset);
+    if (group === proxyProducerGroup) {
+      this.proxy.add(topic, offset);
+      return true;
+    }
     const fields = {
       topic,
       bname: name,
@@ -152,7 +185,8 @@ export class TransactionChecks {
     // Each check starts with the next producer, because one of them may be unable to decide.
     const producers = clients.producers(group);
     const first = (offset + checks) % producers.length;
-    for (const producer of [...producers.slice(first), ...producers.slice(0, first)])
-      if (clients.notify(producer, request)) return;
+    return [...producers.slice(first), ...producers.slice(0, first)].some((producer) =>
+      clients.notify(producer, request),
+    );
   }
 }

@@ -7,6 +7,7 @@ import { decodeMessage } from "../protocol/message.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { abortEntry, isRefusal, refusals } from "../state/entries.ts";
+import { discardTopic } from "../state/origins.ts";
 import type { Decided, Decision, Pending } from "../state/transaction-table.ts";
 import { decidingEntry } from "./half-messages.ts";
 
@@ -30,6 +31,8 @@ export class Transactions {
   private isCopying = false;
   /** Commits since this process started that came after a rollback or a discard. */
   refusedCommits = 0;
+  /** Transactions that this process has discarded after their last check. */
+  discarded = 0;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -72,6 +75,16 @@ export class Transactions {
     this.context.warn(
       `Refused to commit the message ${known.id} of topic ${known.topic}: its transaction has already been ${known.decision}, ` +
         `so it is not delivered. Producers of the group ${known.group} must answer a check with "unknown" until the local transaction has ended.`,
+    );
+  }
+
+  private reportIfDiscarded(offset: number): void {
+    const known = this.context.state.transactions.find(offset);
+    if (known === undefined || !("decision" in known) || known.decision !== "discarded") return;
+    this.discarded += 1;
+    this.context.warn(
+      `Moved the message ${known.id} of topic ${known.topic} to ${discardTopic}, because the producers of the group ` +
+        `${known.group} have received transactionCheckMax checks, and have not decided its transaction.`,
     );
   }
 
@@ -119,7 +132,10 @@ export class Transactions {
           .filter((_, at) => messages[at] !== undefined)
           .filter((_, at) => isRefusal(applied[at]?.outcome, refusals.misplaced));
         const ended = read.filter((copy) => !misplaced.includes(copy));
-        for (const [offset] of ended) this.copies.delete(offset);
+        for (const [offset, { isCommit }] of ended) {
+          this.copies.delete(offset);
+          if (!isCommit) this.reportIfDiscarded(offset);
+        }
         for (const [, { waiting }] of ended) for (const done of waiting) done(refusal);
         this.isCopying = false;
         clock.soon(() => this.copyNext());

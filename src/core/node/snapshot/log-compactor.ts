@@ -2,6 +2,7 @@ import { type EntryContent, emptyLogEnd, type LogEnd } from "../../base/entry.ts
 import { type FaultCode, LogError } from "../../base/errors.ts";
 import { type Done, runTask, type Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
+import type { RetentionOutlook } from "../../commitlog/application.ts";
 import type { CommitLog } from "../../commitlog/commit-log.ts";
 import { changeContent, type GroupChange } from "../../commitlog/group-entry.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
@@ -21,7 +22,7 @@ export interface LogCompactorOptions {
   readonly commitLog: CommitLog;
   readonly store: LogStore;
   /** See `Application.neededFrom`. */
-  neededFrom(starts: readonly number[]): number;
+  neededFrom(starts: readonly number[], outlook: RetentionOutlook): number;
   /** Whether this node leads, and has applied the whole log. */
   isReadyLeader(): boolean;
   /** Appends a configuration entry. Calls `done` once it is applied. */
@@ -133,15 +134,22 @@ export class LogCompactor {
     if (commitLog.format < trimmedFormatVersion) return this.proposeFormat(trimmedFormatVersion);
     const now = commitLog.appliedEnd;
     const snapshots = store.snapshots.all;
-    const expired = snapshots.filter(
-      ({ end }) => end.index > commitLog.start.index && this.policy.isExpired(end, now),
+    const ends = snapshots.map(({ end }) => end).filter(({ index }) => index > commitLog.start.index);
+    const expired = ends.filter((end) => this.policy.isExpired(end, now));
+    const outlook = {
+      bytes: expired.map(({ pos }) => pos - commitLog.start.pos),
+      ...this.policy.forecast(ends, now),
+    };
+    const needed = this.options.neededFrom(
+      expired.map(({ index }) => index + 1),
+      outlook,
     );
-    const needed = this.options.neededFrom(expired.map(({ end }) => end.index + 1));
-    const unneeded = expired.findLast(({ end }) => end.index < needed);
-    if (unneeded !== undefined) return this.propose({ kind: "start", before: unneeded.end });
+    const unneeded = expired.findLast(({ index }) => index < needed);
+    if (unneeded !== undefined) return this.propose({ kind: "start", before: unneeded });
     const latest = snapshots.at(-1)?.end;
     const last = latest !== undefined && latest.index > this.requested.index ? latest : this.requested;
-    if (this.writing || !this.policy.isSnapshotDue(last, now)) return;
+    const hasNewData = commitLog.lastDataIndex > (latest?.index ?? -1);
+    if (this.writing || !this.policy.isSnapshotDue(last, now, hasNewData)) return;
     this.requested = now;
     this.propose({ kind: "point", at: clock.wall() });
   }

@@ -1,6 +1,7 @@
 import type { LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import { type Micros, mebibyte, second } from "../../base/units.ts";
+import type { RetentionOutlook } from "../../commitlog/application.ts";
 
 /**
  * Retention settings of a group's log. The oldest entries are deleted once they are older than `ageMax`, or
@@ -10,7 +11,7 @@ import { type Micros, mebibyte, second } from "../../base/units.ts";
 export interface Retention {
   readonly ageMax?: Micros;
   readonly bytesMax?: number;
-  /** The minimum log growth between two snapshots. */
+  /** The minimum log growth between two snapshots under the size limit. */
   readonly snapshotBytes?: number;
   /** How often the leader checks retention. */
   readonly interval?: Micros;
@@ -20,6 +21,8 @@ const defaultSnapshotBytes = 64 * mebibyte;
 const defaultInterval: Micros = 10 * second;
 /** The start moves from snapshot to snapshot, so the retention window is divided into this many steps. */
 const snapshotsPerWindow = 8;
+/** Entries expire soon once they have reached this share of a limit. */
+const soonShare = 3 / 4;
 
 /** The leader's retention decisions. */
 export class RetentionPolicy {
@@ -55,23 +58,44 @@ export class RetentionPolicy {
     return grownBytes >= Math.max(this.stepBytes / 4, snapshotBytes);
   }
 
-  /** Whether a snapshot is due, given the previous one and the current end of the log. */
-  isSnapshotDue(last: LogEnd, now: LogEnd): boolean {
+  /**
+   * Whether a snapshot is due, given the previous one and the current end of the log. However little data a log gets,
+   * it must expire.
+   * @param hasNewData whether a data entry follows the latest snapshot. Without one, an idle log comes to rest.
+   */
+  isSnapshotDue(last: LogEnd, now: LogEnd, hasNewData: boolean): boolean {
     const { ageMax, snapshotBytes = defaultSnapshotBytes } = this.retention;
     const bytes = now.pos - last.pos;
-    if (bytes <= 0) return false;
     if (bytes >= this.stepBytes) return true;
-    return (
-      ageMax !== undefined &&
-      bytes >= snapshotBytes &&
-      (last.index < 0 || this.ageOf(last.index) >= ageMax / snapshotsPerWindow)
-    );
+    if (ageMax === undefined || !hasNewData) return false;
+    // The first snapshot has no predecessor to keep a distance from.
+    if (last.index < 0 && bytes >= snapshotBytes) return true;
+    return this.ageOf(Math.max(0, last.index)) >= ageMax / snapshotsPerWindow;
   }
 
   /** Whether the entries up to `end` have expired, if the log ends at `now`. */
   isExpired(end: LogEnd, now: LogEnd): boolean {
-    const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
-    return now.pos - end.pos >= bytesMax || this.ageOf(end.index) >= ageMax;
+    return this.isOversized(end, now) || this.isOld(end);
+  }
+
+  /** @param ends those of the snapshots after the log's start, ascending. */
+  forecast(ends: readonly LogEnd[], now: LogEnd): Omit<RetentionOutlook, "bytes"> {
+    const startAfter = (isPast: (end: LogEnd) => boolean): number => (ends.findLast(isPast)?.index ?? -1) + 1;
+    return {
+      oversizedBefore: startAfter((end) => this.isOversized(end, now)),
+      soon: {
+        oldBefore: startAfter((end) => this.isOld(end, soonShare)),
+        oversizedBefore: startAfter((end) => this.isOversized(end, now, soonShare)),
+      },
+    };
+  }
+
+  private isOld(end: LogEnd, share = 1): boolean {
+    return this.ageOf(end.index) >= share * (this.retention.ageMax ?? Number.POSITIVE_INFINITY);
+  }
+
+  private isOversized(end: LogEnd, now: LogEnd, share = 1): boolean {
+    return now.pos - end.pos >= share * (this.retention.bytesMax ?? Number.POSITIVE_INFINITY);
   }
 }
 

@@ -26,6 +26,8 @@ export const restoredFormatVersion = 6;
 export const sharedProgressFormatVersion = 7;
 /** The same for a log whose `Program` stores only JSON and undoes every edit of a refused command. */
 export const strictProgramFormatVersion = 8;
+/** The same for a broker group in broker format 5, which carries unfinished messages forward in their queues. */
+export const keptBacklogFormatVersion = 8;
 
 /**
  * Frames start at multiples of this, so a header never crosses a 512-byte sector. After a crash it is either

@@ -1,4 +1,5 @@
 import { clientAddressOf, isObserved, type Server, type Snapshot, serversOf } from "../snapshot.ts";
+import { backlogProblems } from "./backlog-problems.ts";
 import { isStalled, mayServe, unfit } from "./condition.ts";
 import { groupProblems, hasQuorum } from "./group-problems.ts";
 import { critical, type Problem, warning } from "./problem.ts";
@@ -99,10 +100,11 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
     const text = `The disk of ${who} is ${Math.round(100 * share)}% full; ${bytesText(disk?.freeBytes ?? 0)} is free.`;
     yield warning("disk-space", text, space, server);
   }
+  yield* backlogProblems(server, broker?.diskShortage !== undefined || share > diskShareMax);
   for (const { group, topic, limit } of broker?.stoppedGroups ?? []) {
     const text = `The consumer group ${group} gets no new messages of ${topic} from ${who}, because it has reached the limit of ${limit} unacknowledged messages.`;
     const advice =
-      "Fix the consumers that fail, or raise maxUnacknowledgedMessages, which applies once an upgrade is finalized. No message is lost before it expires.";
+      "Fix the consumers that fail, or raise maxUnacknowledgedMessages, which applies once an upgrade is finalized.";
     yield warning("group-stopped", text, advice, server);
   }
   if (certificateDays !== undefined && certificateDays < certificateDaysMin) {

@@ -87,7 +87,7 @@ export const rocketmqBrokerKeys: KeyTable = {
       "messageStorePlugIn readOnlyCommitLogStorePaths tiered* objectStore*",
       [],
       "All messages are stored below storePathRootDir. Remove this line, and size that volume for " +
-        "fileReservedTime.",
+        "the retention time.",
     ),
   ],
   harmless: sharedHarmless.concat(

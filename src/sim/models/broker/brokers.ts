@@ -170,9 +170,13 @@ export const brokerGroups: CreateService = (world) => new BrokerGroups(world);
 export const upgradedBrokerGroups: CreateService = (world) =>
   new BrokerGroups(
     world,
-    { upgradeAt: 0, carriesFrom: 0, sharesProgressFrom: 0 },
+    { upgradeAt: 0, carriesFrom: 0, sharesProgressFrom: 0, keepsBacklogsFrom: 0 },
     new RollingUpgrade(world, groupName),
   );
+
+/** Brokers whose retention time passes several times in a run. */
+export const agingBrokers: CreateService = (world) =>
+  new BrokerGroups(world, { retentionTime: worldDice(world, "retention").between(1, 3) * second });
 
 /** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
 export const brokersWithBacklog: CreateService = (world) =>

@@ -1,5 +1,6 @@
 import { groupId } from "../../../core/base/brand.ts";
-import { second } from "../../../core/base/units.ts";
+import { millisecond, second } from "../../../core/base/units.ts";
+import { defaultOperationSettings } from "../../../core/broker/operation-settings.ts";
 import { remotingProtocol } from "../../../core/broker/protocol/remoting.ts";
 import type { BrokerGroup } from "../../../core/broker/raft-log.ts";
 import { BrokerService } from "../../../core/broker/service.ts";
@@ -8,12 +9,16 @@ import type { Address, Listener } from "../../../core/io/network.ts";
 import { NameServer } from "../../../core/name-server/name-server.ts";
 import type { Group } from "../../../core/node/group.ts";
 import { InProcessNetwork } from "../../../core/node/peers/in-process-network.ts";
-import { carryingFormatVersion, sharedProgressFormatVersion } from "../../../core/storage/format/format.ts";
+import {
+  carryingFormatVersion,
+  keptBacklogFormatVersion,
+  sharedProgressFormatVersion,
+} from "../../../core/storage/format/format.ts";
 import { worldDice } from "../../engine/dice.ts";
 import type { Role, ServiceWorld } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
 import type { GroupService } from "../log/cluster.ts";
-import { coreNode, simulatedLimits } from "../log/core-node.ts";
+import { coreNode, simulatedLimits, simulatedRetention } from "../log/core-node.ts";
 import { accessControl } from "./accounts.ts";
 import { groupName } from "./describe.ts";
 import type { IndexAccidents } from "./index-accidents.ts";
@@ -32,6 +37,7 @@ import { fastClock, type Setup } from "./setup.ts";
 
 const group = groupId(groupName);
 const connectionsMax = 1_000;
+const retentionInterval = 100 * millisecond;
 
 /** The address of another service on a node's machine. */
 export const servicePort = (address: Address, port: number): Address => address.replace(/:\d+$/, `:${port}`);
@@ -112,7 +118,9 @@ export function brokerRole({
             setup.upgradeAt,
             format < carryingFormatVersion ? 0 : setup.carriesFrom,
             format < sharedProgressFormatVersion ? 0 : setup.sharesProgressFrom,
+            format < keptBacklogFormatVersion ? 0 : setup.keepsBacklogsFrom,
           ),
+        expiresUnfinished: setup.expiresUnfinished,
         isOverDiskLimit,
         isBufferFull: () => fullBuffers.strikes(),
         isResetting: () => resets.strikes(),
@@ -144,6 +152,7 @@ export function brokerRole({
           importedGroups: imported?.groups,
           delayLevelsMs: setup.delayLevels.split(" ").map((_, at) => levelMs(at + 1, setup.delayLevels)),
         },
+        operation: { ...defaultOperationSettings, expiresUnfinished: setup.expiresUnfinished },
         diskShortage: () => (isOverDiskLimit() ? "it exceeds its limit" : undefined),
         warn: (text) => {
           if (/^(Rebuilding|Cannot write the message index)/.test(text)) accidents.reported(spec.node);
@@ -156,7 +165,17 @@ export function brokerRole({
       const checkIndexFiles = accidents.watch(spec.node, history.base, replica);
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
       const compatibleWith = upgrade?.boot(spec.node);
-      const node = coreNode({ ...spec, compatibleWith }, { ...ports, network }, () => replica);
+      const { retentionTime: ageMax } = setup;
+      const retention = ageMax && {
+        ageMax,
+        interval: retentionInterval,
+        ...(spec.keepBytes > 0 && simulatedRetention(spec.keepBytes)),
+      };
+      const node = coreNode(
+        { ...spec, compatibleWith, ...(retention && { retention }) },
+        { ...ports, network },
+        () => replica,
+      );
       groups.set(spec.node, node.groups.get(group));
       let isDraining = false;
       const reports: GroupService = {

@@ -11,11 +11,12 @@ const stages: readonly { readonly release: Release; readonly directoryFormatMax:
   { release: "0.2", directoryFormatMax: 2 },
   { release: "0.3", directoryFormatMax: 4 },
   { release: "0.4", directoryFormatMax: 5 },
+  { release: "0.5", directoryFormatMax: 7 },
 ];
 const checkInterval: Micros = 20 * millisecond;
 
 /**
- * An operator who restarts the brokers one by one: from `compatibleWith=0.2` to `0.3` and `0.4`, and then without it. Every
+ * An operator who restarts the brokers one by one: from `compatibleWith=0.2` through each later release, and then without it. Every
  * directory must stay readable by the oldest release that a member is held to. After the switch the setting returns
  * by mistake, as from an old template, and must do no harm.
  */
@@ -46,7 +47,7 @@ export class RollingUpgrade {
     let at: Micros = 500 * millisecond;
     for (let stage = 1; stage <= stages.length; stage++)
       for (const node of this.nodes) {
-        at += (300 + dice.below(400)) * millisecond;
+        at += (200 + dice.below(300)) * millisecond;
         // The last broker usually leads by now. It must also hold the group back as a follower.
         if (node === this.nodes.at(-1)) {
           this.world.at(at, () => this.world.restart(node));

@@ -26,6 +26,12 @@ export interface Setup {
   readonly carriesFrom: Micros;
   /** Until this time it does not reach format 4. */
   readonly sharesProgressFrom: Micros;
+  /** Until this time it does not reach format 5. */
+  readonly keepsBacklogsFrom: Micros;
+  /** Whether `fileReservedTime` is set. */
+  readonly expiresUnfinished: boolean;
+  /** The retention time, on Raft's clock. Without it, only a legacy master's messages expire by age. */
+  readonly retentionTime?: Micros;
   /** By how much the brokers' wall clocks are wrong, for a moment every few seconds. */
   readonly clockError: Micros;
   /** Bytes of messages that are delayed beyond the end of the run. */
@@ -70,6 +76,7 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
       indexCachePages: dice.pick([4, 32, 1_024]),
       chunkMessages: 3 + dice.below(40),
       staleHeapEntriesMax: scaled("staleHeapEntriesMax", 2, 0, 10),
+      smallBacklogBytes: scaled("smallBacklogBytes", 3, 0, 64 * kibibyte),
     },
     delayMsMax: dice.pick([30_000, 600_000, 7_200_000]),
     legacy: dice.pick([undefined, undefined, "plain", "dledger"]),
@@ -94,6 +101,8 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
     clockError: dice.pick([2, 2, -2]) * speed * second,
     areAdminsUnrestricted: dice.oneIn(2),
     sharesProgressFrom: dice.oneIn(3) ? (2_000 + dice.below(3_000)) * millisecond : 0,
+    keepsBacklogsFrom: dice.oneIn(4) ? (2_000 + dice.below(3_000)) * millisecond : 0,
+    expiresUnfinished: dice.oneIn(3),
   };
 }
 

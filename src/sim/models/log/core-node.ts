@@ -62,7 +62,7 @@ const localLimits = [
 const simulatedRepairBytesMax = 1 * kibibyte;
 
 /** Retention that takes days in production takes under a second here. */
-function simulatedRetention(bytesMax: number): Retention {
+export function simulatedRetention(bytesMax: number): Retention {
   return { bytesMax, snapshotBytes: Math.ceil(bytesMax / 4), interval: 100 * millisecond };
 }
 

@@ -9,6 +9,8 @@ const explanations = {
   "queue-content": "A job keeps its id, topic, data, key and headers in every delivery and as a dead letter.",
   "queue-order":
     "No job is first delivered before its key's predecessor is completed or has become a dead letter.",
+  "queue-retention":
+    "Without a limit, no job expires before every group has finished it, and no dead letter expires.",
   "queue-worker":
     "A worker keeps to its concurrency, its attempts, its backoff and its leases, and stops when asked.",
 } as const;
@@ -136,6 +138,17 @@ export class JobHistory {
           return `${group} completes ${about(job)}, whose send is ${job.outcome}`;
       }
     return undefined;
+  }
+
+  /** Call when the brokers report that no group has anything left to do, and the dead letters have been read. */
+  checkKept(): void {
+    const missing = this.unfinished(true);
+    if (missing !== undefined)
+      this.fail(
+        "queue-retention",
+        undefined,
+        `the brokers have no more jobs of ${this.topic}, before ${missing}`,
+      );
   }
 
   checkEnd(): void {

@@ -31,7 +31,8 @@ export class SupervisedWorker {
   private readonly settings: WorkerSettings;
   private readonly crashes: ServiceFault;
   private readonly stalls: ServiceFault;
-  private stopCurrent: () => void = () => undefined;
+  /** The process that the supervisor keeps running. Undefined before the start, and during a suspension. */
+  private current: { readonly process: QueueProcess; stop(): void } | undefined;
 
   constructor(run: WorkerRun, settings: WorkerSettings) {
     this.run = run;
@@ -40,7 +41,12 @@ export class SupervisedWorker {
     this.stalls = new ServiceFault(run.world, "workerStall");
   }
 
+  /** Has no effect while the worker is running. */
   start(): void {
+    if (this.current === undefined) this.launch();
+  }
+
+  private launch(): void {
     const { history } = this.run;
     const process = this.run.newProcess();
     let [running, pops, isStopping] = [0, 0, false];
@@ -65,29 +71,37 @@ export class SupervisedWorker {
         process.context.links.close();
       },
     });
-    this.stopCurrent = () => {
+    const stop = (): void => {
       isStopping = true;
       this.stopping += 1;
       process.after(0, () => worker.stop());
     };
+    this.current = { process, stop };
     this.scheduleFault(process);
   }
 
   stop(): void {
-    this.stopCurrent();
+    this.current?.stop();
+  }
+
+  /** Ends the worker until the next `start`. */
+  suspend(crashes: boolean): void {
+    if (crashes) this.current?.process.crash();
+    else this.stop();
+    this.current = undefined;
   }
 
   private scheduleFault(process: QueueProcess): void {
     const { dice } = process;
     process.after(dice.between(100, 900) * millisecond, () => {
-      if (this.run.isFinished()) return;
+      if (this.run.isFinished() || this.current?.process !== process) return;
       if (this.crashes.strikes()) process.crash();
       else if (dice.oneIn(16)) this.stop();
       else {
         if (this.stalls.strikes()) process.stall(dice.between(100 * millisecond, 3 * second));
         return this.scheduleFault(process);
       }
-      this.start();
+      this.launch();
     });
   }
 
@@ -112,7 +126,7 @@ export class SupervisedWorker {
     process.after(time, () => {
       if (result.kind === "crashed") {
         process.crash();
-        return this.start();
+        return this.launch();
       }
       emit(result.kind === "completed" ? "completes" : "fails");
       if (result.kind === "completed") history.completed(group, job);

@@ -24,6 +24,8 @@ export const plainBrokers: FixedSetup = {
   upgradeAt: 0,
   carriesFrom: 0,
   sharesProgressFrom: 0,
+  keepsBacklogsFrom: 0,
+  expiresUnfinished: false,
   backlogBytes: 0,
 };
 

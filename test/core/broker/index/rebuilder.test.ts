@@ -49,6 +49,6 @@ describe("a group with a member of an older version", () => {
     broker.mayUpgrade = true;
     broker.clock.pass(31 * second);
     expect([pop().fields.receipts, pop().fields.receipts]).to.deep.equal(["0:0:2", "0:1:1"]);
-    expect(version()).to.equal(4);
+    expect(version()).to.equal(5);
   });
 });

@@ -44,7 +44,7 @@ export class InProcessBroker {
   access: BrokerAcl | undefined;
   messaging: MessagingSettings | undefined;
   operation: OperationSettings | undefined;
-  readonly disk = { isFull: false };
+  readonly disk = { isFull: false, freeBytes: Number.POSITIVE_INFINITY };
   consumerSettings: ConsumerSettings | undefined;
   /** False while another member runs an older version. */
   mayUpgrade: boolean;
@@ -182,6 +182,7 @@ export class InProcessBroker {
       consumerSettings: this.consumerSettings,
       messaging: this.messaging,
       operation: this.operation,
+      diskFreeBytes: () => disk.freeBytes,
       delayMsMax: 3_600_000,
       changed: () => undefined,
       warn: (text) => void this.warnings.push(text),
@@ -217,12 +218,25 @@ export class InProcessBroker {
     return index;
   }
 
-  /** Lets all entries so far become too old. @returns whether the broker has allowed their deletion. */
-  expireAll(): boolean {
-    const start = this.log.length;
-    this.state.neededFrom([start]);
+  get length(): number {
+    return this.log.length;
+  }
+
+  /** Asks as retention does. @returns the index before which the broker needs no entry. */
+  neededFrom(start: number, cause: "size" | "age" = "size", soon = 0): number {
+    const bytes = this.log.slice(this.first, start).reduce((sum, { length }) => sum + length, 0);
+    return this.state.neededFrom(start > this.first ? [start] : [], {
+      bytes: [bytes],
+      oversizedBefore: cause === "size" ? start : 0,
+      soon: { oldBefore: cause === "age" ? soon : 0, oversizedBefore: cause === "size" ? soon : 0 },
+    });
+  }
+
+  /** Lets entries exceed the size limit, or become too old. @returns whether the broker has allowed their deletion. */
+  expireAll(cause: "size" | "age" = "size", start = this.log.length): boolean {
+    this.neededFrom(start, cause);
     this.clock.pass(2 * second);
-    if (this.state.neededFrom([start]) < start) return false;
+    if (this.neededFrom(start, cause) < start) return false;
     this.first = start;
     this.clock.pass(2 * second);
     return true;

@@ -39,6 +39,7 @@ export const entryKinds = {
   postpone: 10,
   upgradeToThree: 11,
   upgradeToFour: 12,
+  upgradeToFive: 15,
   adoption: 13,
   acknowledgements: 14,
   groups: 16,

@@ -33,7 +33,7 @@ export type Command =
   | ({ readonly kind: "checks" } & Checks)
   | ({ readonly kind: "locks" } & LockChange)
   | { readonly kind: "deleteTopic"; readonly name: string }
-  | { readonly kind: "upgrade"; readonly format: 2 | 3 | 4 }
+  | { readonly kind: "upgrade"; readonly format: 2 | 3 | 4 | 5 }
   | { readonly kind: "trim"; readonly trim: Trim }
   | { readonly kind: "postpone"; readonly postponement: Postponement }
   | { readonly kind: "expire"; readonly before: number };
@@ -67,6 +67,8 @@ export function readCommand(body: Uint8Array): Command {
       return { kind: "upgrade", format: 3 };
     case entryKinds.upgradeToFour:
       return { kind: "upgrade", format: 4 };
+    case entryKinds.upgradeToFive:
+      return { kind: "upgrade", format: 5 };
     case entryKinds.acknowledgements:
       return { kind: "acknowledgements", receipts: parse(content) };
     case entryKinds.adoption:

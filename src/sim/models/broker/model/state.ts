@@ -13,12 +13,14 @@ import type {
 } from "../../../../core/broker/state/entries.ts";
 import type { GroupDeletion, OffsetReset } from "../../../../core/broker/state/group-state.ts";
 import type { Delivery } from "../../../../core/broker/state/open-deliveries.ts";
+import type { QueueStart } from "../../../../core/broker/state/queues.ts";
 import type { Adoption, Scan, Take } from "../../../../core/broker/state/takes.ts";
 import { type Command, plainTopic } from "./commands.ts";
 import { GroupTable } from "./groups.ts";
 import { hash, type Message } from "./messages.ts";
 import { isMisplaced, isRemapped, isUnsafe } from "./placement.ts";
 import { TransactionsModel } from "./transactions.ts";
+import { groupsOf, undeliveredFrom, wouldLose } from "./unfinished.ts";
 
 export interface Queued {
   /** With both of its offsets. */
@@ -29,7 +31,12 @@ export interface Queued {
   readonly order: number;
   /** The format in which it was enqueued. */
   readonly format: number;
+  /** In format 5: the latest entry that has carried it forward in its queue. */
+  copy?: number;
 }
+
+/** The entry from which a queue's message is read. */
+export const locationOf = ({ copy, message }: Queued): number => copy ?? message.commitLogOffset;
 
 export interface Queue {
   readonly topic: string;
@@ -63,9 +70,9 @@ export const receiptRange = 1e12;
 
 export const retained = ({ first, all }: Queue): readonly Queued[] => all.slice(first);
 
-function dropBefore(queue: Queue, before: number): void {
-  while ((queue.all[queue.first]?.message.commitLogOffset ?? before) < before) queue.first += 1;
-}
+/** The offset after the last message that is read from an entry before a commit log offset. */
+const startAfter = (queue: Queue, before: number): number =>
+  queue.first + 1 + retained(queue).findLastIndex((queued) => locationOf(queued) < before);
 
 /** The offsets of a queue that a take looks at. */
 interface Window {
@@ -108,7 +115,7 @@ export class StateModel {
   readonly subscriptions: Map<string, Subscription> = new Map();
   /** Due times by commit log offset. */
   readonly delayed: Map<number, number> = new Map();
-  format: 1 | 2 | 3 | 4 = 1;
+  format: 1 | 2 | 3 | 4 | 5 = 1;
   /** In format 2: the entry that set each due time, the number of sweeps, and the count that the entries imply. */
   readonly scheduledBy: Map<number, number> = new Map();
   sweeps = 0;
@@ -125,6 +132,8 @@ export class StateModel {
   readonly locks: Map<string, { readonly client?: string; readonly version: number }> = new Map();
   private scheduledCount = 0;
   readonly transactions: TransactionsModel = new TransactionsModel();
+  /** In format 5: the unfinished messages that have expired, by "GROUP/TOPIC". A topic without groups has "". */
+  readonly losses: Map<string, number> = new Map();
   expired = 0;
   /** The number of entries that may have dropped messages from queues. */
   expiries = 0;
@@ -182,8 +191,8 @@ export class StateModel {
     const copy = this.subscription(group, topic)?.open.find(
       (open) => open.queue === queue && open.offset === offset,
     )?.copy;
-    const message = offset < first && copy === undefined ? undefined : all[offset]?.message;
-    return message && { message, location: copy?.at ?? message.commitLogOffset };
+    const queued = offset < first && copy === undefined ? undefined : all[offset];
+    return queued && { message: queued.message, location: copy?.at ?? locationOf(queued) };
   }
 
   admitsTopic(name: string): boolean {
@@ -232,7 +241,7 @@ export class StateModel {
         return void this.trim(command.trim);
       case "upgrade": {
         const inMemory = this.format === 1 ? this.delayed : [];
-        if (command.format === 4) this.countedFrom = Math.min(this.countedFrom, commitLogOffset);
+        if (command.format >= 4) this.countedFrom = Math.min(this.countedFrom, commitLogOffset);
         if (command.format > this.format) this.format = command.format;
         for (const [at, due] of inMemory) this.schedule(at, due, commitLogOffset);
         return undefined;
@@ -299,6 +308,7 @@ export class StateModel {
 
   private deleteGroup({ name, cleansOffsets }: GroupDeletion): void {
     this.groups.delete(name);
+    for (const topic of cleansOffsets ? this.topicsOf(name) : []) this.losses.delete(`${name}/${topic}`);
     for (const table of cleansOffsets ? [this.offsets, this.resets, this.subscriptions] : [])
       for (const [key, { group }] of table) if (group === name) table.delete(key);
   }
@@ -329,6 +339,7 @@ export class StateModel {
 
   private deleteTopic(name: string, at: number): void {
     this.remappedAt.delete(name);
+    for (const key of this.losses.keys()) if (key.endsWith(`/${name}`)) this.losses.delete(key);
     if (this.topics.delete(name) && this.format >= 3)
       this.deletedAt.set(name, [...(this.deletedAt.get(name) ?? []), at]);
     this.deletions.set(name, this.generation(name) + 1);
@@ -344,18 +355,39 @@ export class StateModel {
   private expire(before: number): void {
     this.expired = before;
     this.expiries += 1;
-    for (const queue of this.queues.values()) dropBefore(queue, before);
+    for (const queue of this.queues.values()) queue.first = startAfter(queue, before);
     for (const at of this.delayed.keys())
       if ((this.scheduledBy.get(at) ?? at) < before) this.delayed.delete(at);
   }
 
-  /** The entry says which queues are trimmed. Where each then starts, the model works out itself. */
-  private trim({ before, queues, lost }: Trim): void {
+  private lose(group: string, topic: string, count: number): void {
+    const key = `${group}/${topic}`;
+    if (this.format >= 5 && count > 0) this.losses.set(key, (this.losses.get(key) ?? 0) + count);
+  }
+
+  /**
+   * The entry says which queues are trimmed. Where each then starts, the model works out itself, except that copies
+   * which were written together expire together, so that the entry may drop more of those.
+   */
+  private trimQueue({ topic, queue: id, first, oldest, isSystemTopic }: QueueStart, trim: Trim): void {
+    const [queue, { before, keepsUnfinished }] = [this.queue(topic, id), trim];
+    const isOld = (queued: Queued | undefined): boolean =>
+      (queued?.message.commitLogOffset ?? before) < before;
+    if (!isOld(queue.all[queue.first]) || (oldest === undefined && first !== queue.all.length)) return;
+    const own = startAfter(queue, before);
+    const last = queue.all[first - 1];
+    const start = last?.copy !== undefined && isOld(last) ? Math.max(own, first) : own;
+    if (start <= queue.first || (keepsUnfinished && wouldLose(this, queue, start, before))) return;
+    const groups = groupsOf(this, topic);
+    for (const group of groups) this.lose(group, topic, start - undeliveredFrom(this, group, queue));
+    if (groups.length === 0 && !keepsUnfinished && !isSystemTopic) this.lose("", topic, start - queue.first);
+    queue.first = start;
+  }
+
+  private trim(trim: Trim): void {
+    const { before, queues, lost } = trim;
     this.expiries += 1;
-    for (const { topic, queue: id, first, oldest } of queues) {
-      const queue = this.queue(topic, id);
-      if (oldest !== undefined || first === queue.all.length) dropBefore(queue, before);
-    }
+    for (const start of queues) this.trimQueue(start, trim);
     if (lost === undefined || before <= this.expired) return;
     this.scheduledCount = Math.max(0, this.scheduledCount - lost);
     for (const name of this.deletedAt.keys()) {
@@ -363,13 +395,16 @@ export class StateModel {
       this.deletedAt.delete(name);
       for (const [key, { topic }] of this.resets) if (topic === name) this.resets.delete(key);
     }
-    for (const one of this.format < 4 ? [] : this.subscriptions.values())
-      one.open = one.open.filter(
+    for (const one of this.format < 4 ? [] : this.subscriptions.values()) {
+      const kept = one.open.filter(
         ({ queue, offset, until, copy }) =>
           offset >= this.queue(one.topic, queue).first ||
           until !== (copy?.lapsedAt ?? 0) ||
           (copy?.at ?? -1) >= before,
       );
+      this.lose(one.group, one.topic, one.open.length - kept.length);
+      one.open = kept;
+    }
     this.expire(before);
   }
 
@@ -393,6 +428,13 @@ export class StateModel {
   private carry(message: Message, carried: Carried): Outcome {
     const { id } = carried;
     const { topic, queue, commitLogOffset: at } = message;
+    if (carried.kind === "queued") {
+      const { first, all } = this.queue(topic, queue);
+      const queued = carried.offset < first ? undefined : all[carried.offset];
+      if (queued?.message.commitLogOffset !== id) return "stale";
+      queued.copy = at;
+      return 0;
+    }
     if (carried.kind === "popped" ? this.isDeletedAfter(topic, id) : this.isOrphan(id, message))
       return "no-topic";
     if (carried.kind === "popped") {
@@ -586,6 +628,9 @@ export class StateModel {
         ...(isGone ? [] : [{ ...delivery, ...(copy && { copy }) }]),
       );
       if (!isGone) taken.push(delivery);
+      // `canDeliverMore` tries a take on copies of the subscriptions.
+      else if (holder === this.subscription(holder.group, holder.topic))
+        this.lose(holder.group, holder.topic, 1);
     }
     if (!take.prefersNew) this.deliverNew(subscription, take, windows, taken);
     return taken;

@@ -9,6 +9,7 @@ import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../../co
 import {
   carryingFormatVersion,
   indexedBrokerFormatVersion,
+  keptBacklogFormatVersion,
   sharedProgressFormatVersion,
 } from "../../../../core/storage/format/format.ts";
 import { aboutGroup, groupName } from "../describe.ts";
@@ -49,12 +50,20 @@ const directoryFormats = {
   2: indexedBrokerFormatVersion,
   3: carryingFormatVersion,
   4: sharedProgressFormatVersion,
+  5: keptBacklogFormatVersion,
 };
 
 export interface MonitorOptions
   extends Pick<
     MonitorContext,
-    "history" | "fail" | "address" | "messaging" | "delayMsMax" | "releaseBytesMax" | "unacknowledgedMax"
+    | "history"
+    | "fail"
+    | "address"
+    | "messaging"
+    | "delayMsMax"
+    | "releaseBytesMax"
+    | "unacknowledgedMax"
+    | "expiresUnfinished"
   > {
   readonly node: string;
   readonly forwarding: ForwardingModel;
@@ -222,7 +231,7 @@ export class BrokerMonitor implements ServerModel {
         for (const watcher of this.context.watchers) watcher();
       },
       enqueued: (topic) => this.expectWakeUp(topic),
-      retentionAsked: (starts, needed) => this.retention.asked(starts, needed),
+      retentionAsked: (...request) => this.retention.asked(...request),
       roleChanged: () => {
         if (this.isServing() && !this.leads())
           this.fail(
@@ -378,6 +387,10 @@ export class BrokerMonitor implements ServerModel {
         this.retention.expires(first.before);
         return this.timers.expire(first.before, this.retainedFrom());
       case "trim":
+        if (first.trim.keepsUnfinished)
+          return (
+            this.retention.problemOfEarlyTrim(first.trim, this.options.legacyStart()) ?? this.timers.busy()
+          );
         this.retention.expires(first.trim.before);
         return this.timers.trim(first.trim, this.retainedFrom());
       case "upgrade":
@@ -401,7 +414,7 @@ export class BrokerMonitor implements ServerModel {
         if (first.note.carries !== undefined)
           return (
             this.retention.problemOfCopies(commands, this.options.legacyStart()) ??
-            this.retention.copying(commands, this.timers.busy())
+            this.retention.copying(commands, this.options.legacyStart(), this.timers.busy())
           );
         if (first.note.released !== undefined) return this.timers.release(commands);
         if (first.note.settles !== undefined && first.message.topic.startsWith("%RETRY%"))
@@ -575,7 +588,7 @@ export class BrokerMonitor implements ServerModel {
       case requests.endTransaction:
         return this.transactions.expectEnd(fields);
       case requests.pollTransactionChecks:
-        return this.transactions.expectPoll(fields);
+        return this.transactions.expectPoll(fields, link);
       case requests.pullMessage:
       case requests.litePullMessage:
         return expectPull(context, fields, link);

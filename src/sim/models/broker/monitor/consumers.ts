@@ -236,9 +236,7 @@ export class ConsumerModel {
         return offsetResponse(Math.min(Math.max(first, next), ...open.map(({ offset }) => offset)));
       if (committed !== undefined) return offsetResponse(committed);
       const isOld = first > 0 || all.length > context.history.capacity.youngQueueMax;
-      return isOld || all.length === 0 || setZeroIfNotFound === "false"
-        ? { code: codes.notFound }
-        : offsetResponse(0);
+      return isOld || setZeroIfNotFound === "false" ? { code: codes.notFound } : offsetResponse(0);
     });
   }
 

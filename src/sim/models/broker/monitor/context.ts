@@ -22,6 +22,8 @@ export interface MonitorContext {
   readonly releaseBytesMax: number;
   /** This broker's `maxUnacknowledgedMessages`. */
   readonly unacknowledgedMax: number;
+  /** Whether `fileReservedTime` is set. */
+  readonly expiresUnfinished: boolean;
   /** Each is called after every applied entry. */
   readonly watchers: Set<() => void>;
   /** The model's state after the entries that this broker has applied. */

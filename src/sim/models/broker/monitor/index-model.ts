@@ -4,7 +4,7 @@ import { aboutMessage, aboutQueue } from "../../../../core/broker/objects.ts";
 import type { BrokerService } from "../../../../core/broker/service.ts";
 import { aboutGroup } from "../describe.ts";
 import { difference } from "../model/difference.ts";
-import { type Queue, retained, type StateModel } from "../model/state.ts";
+import { locationOf, type Queue, retained, type StateModel } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 
 /** The audit looks up one message in this many by its id. */
@@ -116,7 +116,7 @@ export class IndexModel {
   audit(): string | undefined {
     const { state, broker } = this.service();
     if (this.audited === "yes") return undefined;
-    if (state.format < 4) return "upgrades to format 4";
+    if (state.format < 5) return "upgrades to format 5";
     const [gap] = broker.rebuilder.gaps;
     if (gap !== undefined) return `rebuilds its index from ${gap.from} to ${gap.to}`;
     if (this.audited === "running") return "reads its index";
@@ -149,13 +149,19 @@ export class IndexModel {
     const { state, broker } = this.service();
     const { topic, id } = queue;
     const [extent, start] = [state.queue(topic, id), this.context.logStart()];
-    const expected = retained(queue).filter(({ message }) => message.commitLogOffset >= start);
+    const all = retained(queue);
+    const expected = all.slice(1 + all.findLastIndex((queued) => locationOf(queued) < start));
     for (let at = 0; at < expected.length;) {
       const offset = extent.end - expected.length + at;
       for (const entry of yield* broker.index.entries(extent, offset, 50)) {
-        const { message, time: storedAt, tag, order } = expected[at++] as (typeof expected)[number];
+        const { message, time: storedAt, tag, order, copy } = expected[at++] as (typeof expected)[number];
         const { commitLogOffset, queueOffset, properties } = message;
-        const problem = difference("entry", entry, {
+        const { location, ...fields } = entry;
+        const source = this.context.history.entries.get(location - this.context.history.base)?.command;
+        const isCopy = source?.kind === "message" && source.note.carries?.id === commitLogOffset;
+        if (location !== commitLogOffset && !(isCopy && location <= (copy ?? -1)))
+          return `${aboutMessage(commitLogOffset)} is read from ${location}, which does not hold it`;
+        const problem = difference("entry", fields, {
           commitLogOffset,
           offset: queueOffset,
           storedAt,
@@ -169,11 +175,11 @@ export class IndexModel {
           topic,
           key,
           times: { from: storedAt, to: storedAt },
-          before: commitLogOffset + 1,
+          before: location + 1,
           countMax: 1,
         };
         const [found] = yield* broker.index.withKey(query);
-        if (found !== commitLogOffset) return `${aboutMessage(commitLogOffset)} is not found by its id`;
+        if (found !== location) return `${aboutMessage(commitLogOffset)} is not found by its id`;
       }
     }
     return undefined;

@@ -122,7 +122,7 @@ export class MonitoredLink {
   /** The server's requests that the client has not responded to. */
   private readonly calls = new Map<number, (response: Frame | undefined) => void>();
   private role = "admin";
-  private isBlocked = false;
+  isBlocked = false;
   private isOpen = true;
 
   constructor(

@@ -16,6 +16,7 @@ import {
   type Application,
   type DerivedFiles,
   type Command as Entry,
+  type RetentionOutlook,
   snapshotChunkBytesMax,
 } from "../../../../core/commitlog/application.ts";
 import { aboutGroup, objectsOfCommand } from "../describe.ts";
@@ -67,7 +68,7 @@ export interface ReplicaObserver {
   enqueued(topic: string): void;
   roleChanged(): void;
   /** Receives commit log offsets. */
-  retentionAsked(starts: readonly number[], needed: number): void;
+  retentionAsked(starts: readonly number[], needed: number, oversizedBefore: number): void;
 }
 
 /** Entries between two comparisons of the whole state, and between the start and end of a trial snapshot. */
@@ -92,6 +93,7 @@ function viewOfModel(model: StateModel): View {
       delayed: model.delayedCount,
       oldestAt: oldest.length > 0 ? Math.min(...oldest) : undefined,
       admitsTopics: model.admitsTopic(""),
+      losses: Object.fromEntries(model.losses),
     },
   };
   for (const [name, topic] of model.topics) view[aboutTopic(name)] = topic;
@@ -132,8 +134,11 @@ function viewOfModel(model: StateModel): View {
 
 function viewOfState(state: BrokerState): View {
   const { expired, format, delayedCount: delayed, oldestAt } = state;
+  const losses = Object.fromEntries(
+    Array.from(state.expiredCounts.all(), ({ group, topic, count }) => [`${group}/${topic}`, count]),
+  );
   const view: View = {
-    [aboutGroup]: { expired, format, delayed, oldestAt, admitsTopics: state.admitsTopic("") },
+    [aboutGroup]: { expired, format, delayed, oldestAt, admitsTopics: state.admitsTopic(""), losses },
   };
   for (const [name, topic] of state.topics) {
     view[aboutTopic(name)] = topic;
@@ -310,11 +315,12 @@ export class ReplicaModel implements Application {
     this.compare(this.state, "broker-snapshot");
   }
 
-  neededFrom(starts: readonly number[]): number {
-    const needed = this.state.neededFrom(starts);
+  neededFrom(starts: readonly number[], outlook: RetentionOutlook): number {
+    const needed = this.state.neededFrom(starts, outlook);
     this.observer.retentionAsked(
       starts.map((index) => this.history.base + index),
       this.history.base + needed,
+      outlook.oversizedBefore && this.history.base + outlook.oversizedBefore,
     );
     return needed;
   }

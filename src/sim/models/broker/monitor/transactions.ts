@@ -12,7 +12,7 @@ import { placed } from "../model/placement.ts";
 import { type Expected, forbidden, mismatch, mismatchAll, notServing, success } from "../model/responses.ts";
 import { decidedCopy, grpcGroup, type Transaction } from "../model/transactions.ts";
 import { afterConfirmation, afterWrite, type MonitorContext } from "./context.ts";
-import type { Expectation, Pending, RequestObserver } from "./link.ts";
+import type { Expectation, MonitoredLink, Pending, RequestObserver } from "./link.ts";
 import type { AppendResult, Write } from "./log-tap.ts";
 
 type Explanation = ((result: AppendResult) => void) | string;
@@ -55,12 +55,10 @@ export class TransactionMonitor {
   private readonly commits = new Map<number, Expected[]>();
   /** The transactions whose producers were asked since their last check was counted. */
   private readonly asked = new Set<number>();
-  private readonly counted = new Set<number>();
   /** For how many ticks each transaction has been due without anything happening to it. */
   private readonly overdue = new Map<number, number>();
-  /** The polls that wait, and for each transaction those that have waited since its first check. */
-  private readonly polls = new Set<Fields>();
-  private readonly firstPolls = new Map<number, readonly Fields[]>();
+  /** The polls that wait, and since when. */
+  private readonly polls = new Map<Fields, { readonly since: Micros; readonly link: MonitoredLink }>();
   /** The poll that received the last check of each transaction. */
   private readonly lastPoll = new Map<number, Fields>();
   /** Polls that should have received a check. That is certain once one ends without any. */
@@ -147,10 +145,10 @@ export class TransactionMonitor {
   }
 
   /** The proxy's poll returns only half messages of gRPC producers whose checks have come due. */
-  expectPoll(poll: Fields): Pending {
+  expectPoll(poll: Fields, link: MonitoredLink): Pending {
     const { topic, pollTime } = poll;
-    this.polls.add(poll);
     const { context } = this;
+    this.polls.set(poll, { since: context.history.now(), link });
     const [deadline, stepDowns] = [
       context.monotonic() + Math.min(60_000, Number(pollTime)) * millisecond,
       context.stepDowns(),
@@ -168,10 +166,15 @@ export class TransactionMonitor {
           return mismatch(response, notServing);
         const messages = readMessages(response.body).flatMap(({ commitLogOffset }) => {
           const one = this.find(commitLogOffset);
-          const isDue = one?.group === grpcGroup && one.topic === topic && this.counted.has(commitLogOffset);
+          const isOwn = one?.group === grpcGroup && one.topic === topic;
+          const isDue = isOwn && (one.checks > 0 || !this.isEarly(commitLogOffset, one));
           return (isDue && context.history.messages.get(commitLogOffset)) || [];
         });
-        for (const { commitLogOffset } of messages) this.checkRotation(commitLogOffset, poll);
+        for (const { commitLogOffset } of messages) {
+          this.checkRotation(commitLogOffset, poll);
+          this.overdue.delete(commitLogOffset);
+          if (poll["transactional"] === "true") this.asked.add(commitLogOffset);
+        }
         return mismatch(response, { code: codes.success, messages });
       },
       mayWait: () => context.log.reads > 0 || (context.monotonic() < deadline && context.isServing()),
@@ -183,12 +186,16 @@ export class TransactionMonitor {
     const last = this.lastPoll.get(offset);
     this.lastPoll.set(offset, poll);
     const isRepeated = last?.["producerId"] === poll["producerId"];
-    const passedOver = this.firstPolls.get(offset)?.find((other) => {
-      if (!this.polls.has(other) || other["producerId"] === poll["producerId"]) return false;
-      return other["transactional"] === poll["transactional"]
-        ? isRepeated
-        : last === undefined && other["transactional"] === "true";
-    });
+    const { waitMs = 0 } = this.find(offset) as Transaction;
+    const firstDueAt =
+      (this.context.history.waitingSince.get(`${offset} 0`) ?? 0) + (waitMs * millisecond) / driftMax;
+    const [passedOver] =
+      [...this.polls].find(([other, { since }]) => {
+        if (since >= firstDueAt || other["producerId"] === poll["producerId"]) return false;
+        return other["transactional"] === poll["transactional"]
+          ? isRepeated
+          : last === undefined && other["transactional"] === "true";
+      }) ?? [];
     if (passedOver !== undefined) this.passedOver.set(passedOver, offset);
   }
 
@@ -279,14 +286,16 @@ export class TransactionMonitor {
     for (const [offset, checks] of due) {
       const one = this.find(offset);
       const wasAsked = this.asked.delete(offset);
-      if (!this.counted.has(offset)) this.firstPolls.set(offset, [...this.polls]);
-      this.counted.add(offset);
       if (one === undefined || checks >= transactionChecksMax) return `${offset} has no check left`;
       // An earlier count, whose result was unknown, may have been applied meanwhile.
       if (one.decision !== undefined || one.checks > checks) continue;
       if (this.isEarly(offset, one)) return `${offset} is checked before it is due`;
-      if (!wasAsked && context.clients().producers(one.group).length > 0)
-        return `a check of ${offset} is counted, but no producer was asked`;
+      // A response that waits for buffer space has not been seen yet.
+      const isOnItsWay = [...this.polls].some(
+        ([poll, { link }]) => poll["transactional"] === "true" && link.isBlocked,
+      );
+      if (!wasAsked && !(isOnItsWay && one.group === grpcGroup))
+        return `a check of ${offset} is counted, but no producer with a checker has received it`;
     }
     return difference("the time of the next check", nextAt, context.nowMs() + transactionCheckIntervalMs);
   }
@@ -311,6 +320,14 @@ export class TransactionMonitor {
     return difference("the copy", command, messageCommand(copy, note));
   }
 
+  /** Whether a transaction has had its last check, or has a producer for the next. */
+  private mayProceed({ checks, group, topic }: Transaction): boolean {
+    const { context } = this;
+    if (checks >= context.messaging.transactionChecksMax) return true;
+    if (group !== grpcGroup) return context.clients().producers(group).length > 0;
+    return [...this.polls.keys()].some((poll) => poll["topic"] === topic);
+  }
+
   tick(): void {
     const { context, overdue } = this;
     if (this.stepDowns !== context.stepDowns()) overdue.clear();
@@ -318,9 +335,14 @@ export class TransactionMonitor {
     if (!context.isServing()) return overdue.clear();
     if (this.appendsInFlight > 0 || context.log.reads > 0) return;
     for (const [offset, one] of context.state().transactions.pending) {
-      const ticks = context.log.unreadable.has(offset) ? 0 : (overdue.get(offset) ?? 0) + 1;
+      const isWaiting = context.log.unreadable.has(offset) || !this.mayProceed(one);
+      const ticks = isWaiting ? 0 : (overdue.get(offset) ?? 0) + 1;
       overdue.set(offset, ticks);
-      if (ticks > context.ticksFor(this.waitOf(one)) + 2 * context.ticksFor(sweepInterval))
+      if (
+        ticks >
+        context.ticksFor(Math.max(this.waitOf(one), this.waitOf({ ...one, checks: 1 }))) +
+          2 * context.ticksFor(sweepInterval)
+      )
         context.fail(
           "broker-progress",
           [aboutMessage(offset)],

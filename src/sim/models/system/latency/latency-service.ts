@@ -48,6 +48,7 @@ export const measuredServices: CreateService = (world) => {
     upgradeAt: 0,
     carriesFrom: 0,
     sharesProgressFrom: 0,
+    keepsBacklogsFrom: 0,
   });
   const log: Role = { createNode: (spec, ports) => coreNode(spec, ports), groups: [group] };
   const metadata = withDefaultMarkDelay(required(streams.roles["metadata"], "streams have metadata servers"));

@@ -1,0 +1,134 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { expect } from "chai";
+import { Processes } from "#bench/servers/processes";
+import { brokers, nameServer } from "#bench/servers/roles";
+import { startAll } from "#bench/servers/server";
+import { freePorts } from "#bench/support/free-ports";
+import { retry } from "#bench/support/processes";
+import { QueueClient, Refusal } from "#prod/index";
+import { quorumlog } from "../support/run.ts";
+
+/** The finished traffic. `TRAFFIC_MB=2000` is the full size. */
+const trafficMb = Number(process.env["TRAFFIC_MB"] ?? 240);
+const waitMs = 120_000;
+/** Each SIGWINCH moves both clocks of a broker six hours ahead. */
+const clock = `let ms = 0;
+process.on("SIGWINCH", () => (ms += 6 * 3_600_000));
+for (const source of [Date, performance]) {
+  const now = source.now.bind(source);
+  source.now = () => now() + ms;
+}`;
+
+const bytesIn = (directory: string): number =>
+  fs
+    .readdirSync(directory, { recursive: true })
+    .reduce(
+      (sum, name) => sum + (fs.statSync(path.join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
+      0,
+    );
+
+async function startBrokers(count: number, settings: readonly string[] = []) {
+  const processes = Processes.temporary("retention");
+  const names = await nameServer(processes);
+  const peerPorts = await freePorts(count);
+  const members = await brokers(processes, { nameServers: names.address, peerPorts }, { settings });
+  const preload = processes.writeConfig("clock", [clock]);
+  for (const { environment } of members)
+    environment["NODE_OPTIONS"] = `${process.env["NODE_OPTIONS"] ?? ""} --require ${preload}`;
+  await startAll([names, ...members]);
+  const queue = new QueueClient({ nameServers: names.address, timeoutMs: waitMs });
+  processes.onStop(() => queue.close());
+  /** Runs a worker until it has had a number of jobs. */
+  const take = async (
+    topic: string,
+    group: string,
+    count: number,
+    { concurrency = 1, refuses = false } = {},
+  ) => {
+    const [jobs, stop] = [[], new AbortController()];
+    const signal = AbortSignal.any([stop.signal, AbortSignal.timeout(10 * waitMs)]);
+    await queue.work(topic, { group, concurrency, signal, onError: () => undefined }, ({ id, data }) => {
+      if (jobs.push({ id, bytes: data.length }) === count) stop.abort();
+      if (refuses) throw new Refusal("invalid");
+    });
+    return jobs.map(({ id }) => id);
+  };
+  const passHours = async (hours: number) => {
+    for (let passed = 0; passed < hours; passed += 6) {
+      for (const { pid } of members) process.kill(pid, "SIGWINCH");
+      await pause(1_000);
+    }
+  };
+  const topic = (...args: string[]) =>
+    quorumlog(["topic", ...args, "--name-server", names.address, "--json"]);
+  const problems = async () =>
+    JSON.parse((await quorumlog(["status", names.address, "--json"])).stdout).problems;
+  return { processes, members, queue, take, passHours, topic, problems };
+}
+
+describe("e2e: the retention of brokers", function () {
+  this.timeout(240_000 + 500 * trafficMb);
+  let processes: Processes | undefined;
+  afterEach(() => processes?.dispose());
+
+  it("keeps waiting jobs and a dead letter by default, and frees the space of finished traffic", async () => {
+    const cluster = await startBrokers(3);
+    const { members, queue, take, passHours } = cluster;
+    ({ processes } = cluster);
+    for (const name of ["invoices", "clicks"]) await queue.create(name);
+    const dead = await queue.send("invoices", "poison");
+    await take("invoices", "billing", 1, { refuses: true });
+    const waiting = [];
+    // The waiting jobs are spread over the whole log.
+    const [perJob, data] = [Math.ceil(trafficMb / 10), new Uint8Array(100_000)];
+    const consumed = take("clicks", "counters", 100 * perJob, { concurrency: 32 });
+    for (let n = 0; n < 100; n++) {
+      waiting.push((await queue.send("invoices", `invoice ${n}`, { key: "customer" })).id);
+      await Promise.all(Array.from({ length: perJob }, () => queue.send("clicks", data)));
+    }
+    await consumed;
+    const sizes = () => members.map(({ data }) => Math.round(bytesIn(data) / 1e6));
+    const peak = sizes();
+    expect(Math.min(...peak)).to.be.above(trafficMb);
+    await passHours(96);
+    await retry("the expiry", async () => expect(Math.max(...sizes())).to.be.below(200), waitMs);
+    if (process.env["TRAFFIC_MB"]) console.log(`MB on each disk: ${peak} before, ${sizes()} after`);
+    for (const member of members) await member.stop();
+    await startAll(members);
+    expect(await take("invoices", "billing", 100)).to.deep.equal(waiting);
+    expect((await Array.fromAsync(queue.deadLetters("billing"))).map(({ id }) => id)).to.deep.equal([
+      dead.id,
+    ]);
+    expect(await queue.replay("billing")).to.equal(1);
+    expect(await take("invoices", "billing", 1)).to.deep.equal([dead.id]);
+  });
+
+  it("obeys fileReservedTime on a quiet broker, warns before it deletes jobs, and counts them", async () => {
+    const cluster = await startBrokers(1, ["fileReservedTime=72"]);
+    const { queue, take, passHours, topic, problems } = cluster;
+    ({ processes } = cluster);
+    await queue.create("invoices");
+    await queue.send("invoices", "finished");
+    await take("invoices", "billing", 1);
+    for (const text of ["first", "second"]) await queue.send("invoices", text);
+    const reports = (code: string, text: string) =>
+      retry(
+        code,
+        async () => expect((await problems()).find((one) => one.code === code)?.text).to.contain(text),
+        waitMs,
+      );
+    await passHours(78);
+    await reports(
+      "messages-expiring",
+      "soon delete 2 messages of invoices that the group billing has not finished",
+    );
+    await passHours(24);
+    await reports(
+      "messages-expired",
+      "has deleted 2 messages of invoices that the group billing had not finished",
+    );
+    expect(String((await topic("tail", "invoices")).stdout)).to.equal("");
+  });
+});
