@@ -109,13 +109,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/core/queue/": ["src/core/queue/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/lock/": ["src/core/lock/", "src/core/base/", "src/core/io/"],
-  "src/core/name-server/": [
-    "src/core/name-server/",
-    "src/core/broker/",
-    "src/core/ledger/bookie/small-file.ts",
-    "src/core/base/",
-    "src/core/io/",
-  ],
+  "src/core/name-server/": ["src/core/name-server/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/metadata/": [
     "src/core/metadata/",
     "src/core/storage/format/",

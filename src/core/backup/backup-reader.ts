@@ -1,6 +1,6 @@
 import { forEachInPool, type Task, wait, withoutWaiting } from "../base/task.ts";
 import { type Disk, DiskFault, isMissing } from "../io/disk.ts";
-import { readWholeFile } from "../ledger/bookie/small-file.ts";
+import { readWholeFile } from "../io/small-file.ts";
 import { BackupFault, corruptBackup } from "./fault.ts";
 import { generationsOf } from "./generations.ts";
 import type { BackupLease } from "./lease.ts";

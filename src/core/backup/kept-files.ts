@@ -1,6 +1,6 @@
 import { type Task, wait } from "../base/task.ts";
 import { mebibyte } from "../base/units.ts";
-import { readWholeFile } from "../ledger/bookie/small-file.ts";
+import { readWholeFile } from "../io/small-file.ts";
 import { type BackupDestination, filesName } from "./backup-reader.ts";
 import { BackupFault } from "./fault.ts";
 import { decodeChecked, encodeChecked } from "./manifest.ts";

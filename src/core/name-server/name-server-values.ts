@@ -12,7 +12,7 @@ import { toJson } from "../broker/state/entries.ts";
 import { type Disk, type DiskLock, isFull } from "../io/disk.ts";
 import { asFault, rethrowBug } from "../io/faults.ts";
 import { replaceFile } from "../io/replace-file.ts";
-import { readWholeFile } from "../ledger/bookie/small-file.ts";
+import { readWholeFile } from "../io/small-file.ts";
 import { decodeValues, encodeValues, type Namespaces } from "./values-file.ts";
 
 const charsMax = 2 * mebibyte;

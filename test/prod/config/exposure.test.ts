@@ -1,6 +1,7 @@
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadConfig } from "#prod/log/config";
+import { durablePath } from "../../support/temporary-directory.ts";
 import { Authority, save } from "../support/authority.ts";
 import { ConfigBench, type Server } from "../support/config-bench.ts";
 
@@ -39,7 +40,7 @@ describe("a server with tlsClientAuth=false", () => {
     });
 
   it("warns if it is a log node that other machines can reach", () => {
-    const flags = { ...tls, dLegerSelfId: "n0", tlsClientAuth: "false" };
+    const flags = { ...tls, dLegerSelfId: "n0", storePathRootDir: durablePath("n0"), tlsClientAuth: "false" };
     const warnsAt = (at: string) =>
       isWarned(loadConfig({ flags: { ...flags, dLegerPeers: `n0-${at}:40911` } }));
     expect([warnsAt(host), warnsAt("127.0.0.1")]).to.deep.equal([true, false]);

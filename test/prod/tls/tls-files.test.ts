@@ -21,7 +21,10 @@ describe("TLS files", () => {
 
   const peers = "n0-127.0.0.1:40911;n1-127.0.0.1:40912;n2-127.0.0.1:40913";
   const load = (flags: Record<string, string>) =>
-    loadConfig({ environment: {}, flags: { dLegerSelfId: "n1", dLegerPeers: peers, ...flags } });
+    loadConfig({
+      environment: {},
+      flags: { dLegerSelfId: "n1", dLegerPeers: peers, storePathRootDir: "/var/lib/quorumlog/n1", ...flags },
+    });
   const problems = (flags: Record<string, string>): string => {
     try {
       load(flags);

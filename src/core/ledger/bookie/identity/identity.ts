@@ -13,13 +13,13 @@ import {
   type ZnodeStat,
 } from "../../../io/metadata.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
+import { readWholeFile } from "../../../io/small-file.ts";
 import { identityName } from "../../../storage/format/identity.ts";
 import { readInstanceId } from "../../metadata/cluster.ts";
 import { type Cookie, decodeCookie, encodeCookie } from "../../metadata/cookie.ts";
 import { createBelow, ensureNode } from "../../metadata/ledger-ids.ts";
 import type { BookieId } from "../../metadata/ledger-metadata.ts";
 import { bookieIds } from "../../metadata/registration.ts";
-import { readWholeFile } from "../small-file.ts";
 import { ledgerFiles, replaceDiskRemedy } from "./directories.ts";
 import type { Limbo } from "./limbo.ts";
 import { isReplaced, readEvidence, replacedDisk, whyUnknown } from "./metadata-verdict.ts";

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter } from "../../../base/bytes.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import { type Disk, removeFile } from "../../../io/disk.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
-import { isSealed, readWholeFile, sealed } from "../small-file.ts";
+import { isSealed, readWholeFile, sealed } from "../../../io/small-file.ts";
 import { getId, putId } from "../store/ledger-state.ts";
 import { ledgerFiles } from "./directories.ts";
 

@@ -3,8 +3,8 @@ import { LogError } from "../../../base/errors.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
+import { isSealed, readWholeFile, sealed } from "../../../io/small-file.ts";
 import { ledgerIdMax } from "../../metadata/ledger-path.ts";
-import { isSealed, readWholeFile, sealed } from "../small-file.ts";
 import { getId, putId } from "../store/ledger-state.ts";
 import { ledgerFiles } from "./directories.ts";
 

@@ -4,7 +4,7 @@ import { LogError } from "../../../base/errors.ts";
 import type { Task } from "../../../base/task.ts";
 import { type Disk, isFull, removeFile } from "../../../io/disk.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
-import { isSealed, readWholeFile, sealed } from "../small-file.ts";
+import { isSealed, readWholeFile, sealed } from "../../../io/small-file.ts";
 import { getLedger, type LedgerState, putLedger } from "./ledger-state.ts";
 
 export const checkpointName = "checkpoint";

@@ -4,7 +4,7 @@ import { bodyChecksumOf, bodyOf } from "../../../base/entry.ts";
 import { pageBytes } from "../../../base/page-size.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
-import { sealed } from "../small-file.ts";
+import { sealed } from "../../../io/small-file.ts";
 import {
   type EntryLogFile,
   type EntryLogPart,

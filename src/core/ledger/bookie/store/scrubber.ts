@@ -3,8 +3,8 @@ import { kibibyte, type Micros, millisecond, second } from "../../../base/units.
 import type { Disk } from "../../../io/disk.ts";
 import { PeriodicTask, type TaskPorts } from "../../../io/periodic-task.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
+import { readWholeFile } from "../../../io/small-file.ts";
 import { ledgerFiles } from "../identity/directories.ts";
-import { readWholeFile } from "../small-file.ts";
 import { type EntryLog, indexRowBytes } from "./entry-log.ts";
 import { holding } from "./entry-logs.ts";
 import { RecordReader } from "./record-reader.ts";

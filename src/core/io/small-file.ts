@@ -1,7 +1,7 @@
-import { getU32, putU32 } from "../../base/bytes.ts";
-import { crc32c } from "../../base/crc32c.ts";
-import { type Task, wait } from "../../base/task.ts";
-import { type Disk, type DiskFile, isMissing } from "../../io/disk.ts";
+import { getU32, putU32 } from "../base/bytes.ts";
+import { crc32c } from "../base/crc32c.ts";
+import { type Task, wait } from "../base/task.ts";
+import { type Disk, type DiskFile, isMissing } from "./disk.ts";
 
 /** Writes a checksum of the preceding bytes into the last four. */
 export function sealed(bytes: Uint8Array): Uint8Array {
