@@ -132,10 +132,9 @@ spec:
                 - --timeout=60s
               env:
                 - { name: QUORUMLOG_CLIENT_CA, value: /etc/quorumlog/ca.pem }
-                - { name: QUORUMLOG_CLIENT_CERT, value: /etc/quorumlog/client-admin.pem }
-                - { name: QUORUMLOG_CLIENT_KEY, value: /etc/quorumlog/client-admin-key.pem }
+                - { name: QUORUMLOG_CLIENT_CERT, value: /etc/quorumlog/client-reader.pem }
+                - { name: QUORUMLOG_CLIENT_KEY, value: /etc/quorumlog/client-reader-key.pem }
                 - { name: QUORUMLOG_CLIENT_LOGIN, value: /etc/quorumlog/login.jaas }
-                - { name: QUORUMLOG_CLUSTER_TLS, value: all }
               resources:
                 requests: { memory: 320Mi }
               volumeMounts:
@@ -145,7 +144,7 @@ spec:
             - name: backups
               persistentVolumeClaim: { claimName: quorumlog-backups }
             - name: certificates
-              secret: { secretName: quorumlog-streams, defaultMode: 288 }
+              secret: { secretName: quorumlog-streams-backup, defaultMode: 288 }
 ---
 apiVersion: batch/v1
 kind: CronJob

@@ -1,5 +1,5 @@
 # Name servers, one group of brokers, and gRPC proxies, with TLS. docs/DEPLOYMENT.md describes the image and the
-# secret that they need. The comments in log.yaml explain the common settings.
+# secrets that they need. The comments in log.yaml explain the common settings.
 apiVersion: v1
 kind: Service
 metadata:
@@ -84,7 +84,7 @@ spec:
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
-          secret: { secretName: quorumlog-brokers, defaultMode: 288 }
+          secret: { secretName: quorumlog-name-server, defaultMode: 288 }
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -187,7 +187,7 @@ spec:
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
-          secret: { secretName: quorumlog-brokers, defaultMode: 288 }
+          secret: { secretName: quorumlog-broker, defaultMode: 288 }
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -279,4 +279,4 @@ spec:
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
-          secret: { secretName: quorumlog-brokers, defaultMode: 288 }
+          secret: { secretName: quorumlog-broker-proxy, defaultMode: 288 }

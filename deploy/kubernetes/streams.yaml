@@ -1,5 +1,5 @@
 # Metadata servers, bookies and write proxies, with TLS and ACLs. docs/DEPLOYMENT.md describes the image and the
-# secret that they need. The comments in log.yaml explain the common settings.
+# secrets that they need. The comments in log.yaml explain the common settings.
 apiVersion: v1
 kind: Service
 metadata:
@@ -93,7 +93,7 @@ spec:
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
-          secret: { secretName: quorumlog-streams, defaultMode: 288 }
+          secret: { secretName: quorumlog-metadata, defaultMode: 288 }
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -192,7 +192,7 @@ spec:
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
-          secret: { secretName: quorumlog-streams, defaultMode: 288 }
+          secret: { secretName: quorumlog-bookie, defaultMode: 288 }
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -256,7 +256,6 @@ spec:
             - |
               cat > /tmp/proxy.conf <<END
               listenHost=write-proxy-$POD_INDEX.write-proxy
-              clusterTls=all
               zkLoginFile=/etc/quorumlog/login.jaas
               zkEnableSecurity=true
               tlsCa=/etc/quorumlog/ca.pem
@@ -285,7 +284,7 @@ spec:
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
-          secret: { secretName: quorumlog-streams, defaultMode: 288 }
+          secret: { secretName: quorumlog-write-proxy, defaultMode: 288 }
 ---
 # Initializes the ledger metadata and the namespace, for which bookies and write proxies wait.
 apiVersion: batch/v1
@@ -313,13 +312,12 @@ spec:
               value: distributedlog://metadata-0.metadata:2281,metadata-1.metadata:2281,metadata-2.metadata:2281/streams
             - { name: QUORUMLOG_LEDGERS_ROOT, value: /ledgers }
             - { name: QUORUMLOG_CLIENT_CA, value: /etc/quorumlog/ca.pem }
-            - { name: QUORUMLOG_CLIENT_CERT, value: /etc/quorumlog/client-admin.pem }
-            - { name: QUORUMLOG_CLIENT_KEY, value: /etc/quorumlog/client-admin-key.pem }
+            - { name: QUORUMLOG_CLIENT_CERT, value: /etc/quorumlog/client-writer.pem }
+            - { name: QUORUMLOG_CLIENT_KEY, value: /etc/quorumlog/client-writer-key.pem }
             - { name: QUORUMLOG_CLIENT_LOGIN, value: /etc/quorumlog/login.jaas }
-            - { name: QUORUMLOG_CLUSTER_TLS, value: all }
             - { name: QUORUMLOG_ZK_ENABLE_SECURITY, value: "true" }
           volumeMounts:
             - { name: certificates, mountPath: /etc/quorumlog, readOnly: true }
       volumes:
         - name: certificates
-          secret: { secretName: quorumlog-streams, defaultMode: 288 }
+          secret: { secretName: quorumlog-streams-init, defaultMode: 288 }

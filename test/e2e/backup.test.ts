@@ -85,7 +85,7 @@ describe("e2e: backup and restore of streams and ledgers, with TLS and ACLs", fu
       ensureNamespace(metadata, { servers, path: "/streams" }, { servers, root: "/ledgers" }),
     );
     const ports = await opened(
-      new StreamCluster(namespaceOf(source), 4_000, readAccess(accessTo(source), "all")),
+      new StreamCluster(namespaceOf(source), 4_000, readAccess(accessTo(source))),
     ).open();
     await promisedTask(ports.store.create("orders/eu"));
     const config = { ...defaultStreamConfig, ...quorums, segmentBytesMax: 100_000 };

@@ -36,7 +36,12 @@ describe("e2e: write proxies with TLS", function () {
     const made = await quorumlog(["certs", "--out", directory, "--peers", `n0-127.0.0.1:${port}`]);
     expect(made.code, made.stderr).to.equal(0);
     const conf = path.join(directory, "write_proxy.conf");
-    const lines = [`tlsCert=${file("n0")}`, `tlsKey=${file("n0-key")}`, `tlsCa=${file("ca")}`];
+    const lines = [
+      `tlsCert=${file("n0")}`,
+      `tlsKey=${file("n0-key")}`,
+      `tlsCa=${file("ca")}`,
+      "clusterTls=none",
+    ];
     fs.writeFileSync(conf, lines.join("\n"));
     const own = {
       WP_NAMESPACE: namespace,
@@ -64,7 +69,7 @@ describe("e2e: write proxies with TLS", function () {
   });
 
   it("accepts records from clients whose certificate allows appends", async () => {
-    await using client = new StreamClient({ namespace, tls: tlsOf("writer") });
+    await using client = new StreamClient({ namespace, tls: tlsOf("writer"), clusterTls: "none" });
     await client.create("s");
     const dlsn = await client.append("s", "one");
     for await (const { data } of client.read("s", { from: dlsn })) {
@@ -73,9 +78,30 @@ describe("e2e: write proxies with TLS", function () {
     }
   });
 
+  it("uses a client's certificate for the metadata servers too, and names the setting if they have no TLS", async () => {
+    const { ca, cert, key } = tlsOf("writer");
+    const tls = ["--tls-ca", ca, "--tls-cert", cert, "--tls-key", key, "--timeout", "5s"];
+    const { code, stderr } = await quorumlog(["stream", "list", "--namespace", cluster.namespace, ...tls]);
+    expect(code).not.to.equal(0);
+    expect(stderr).to.contain("clusterTls");
+    await using client = new StreamClient({ namespace, tls: tlsOf("writer"), timeoutMs: 5_000 });
+    expect(await client.create("plain").catch(String)).to.contain("clusterTls");
+  });
+
   it("prints no warning about a proxy that has an IP address", async () => {
     const { ca, cert, key } = tlsOf("writer");
-    const tls = ["--tls-ca", ca, "--tls-cert", cert, "--tls-key", key, "--timeout", "60s"];
+    const tls = [
+      "--tls-ca",
+      ca,
+      "--tls-cert",
+      cert,
+      "--tls-key",
+      key,
+      "--cluster-tls",
+      "none",
+      "--timeout",
+      "60s",
+    ];
     const { code, stderr } = await quorumlog([
       "stream",
       "append",
@@ -113,7 +139,7 @@ describe("e2e: write proxies with TLS", function () {
   });
 
   it("refuses records from readers, with the reason", async () => {
-    await using client = new StreamClient({ namespace, tls: tlsOf("reader") });
+    await using client = new StreamClient({ namespace, tls: tlsOf("reader"), clusterTls: "none" });
     const fault = await client.append("s", "two").catch((error: unknown) => error);
     expect(fault).to.include({ code: "not-authorised", retry: "never" });
     expect(`${fault}`).to.contain("does not have the role append");
@@ -130,7 +156,12 @@ describe("e2e: write proxies with TLS", function () {
     await using client = new StreamClient({ namespace });
     await client.create("generated");
     const { ca, cert, key } = tlsOf("writer");
-    const tls = { QUORUMLOG_CLIENT_CA: ca, QUORUMLOG_CLIENT_CERT: cert, QUORUMLOG_CLIENT_KEY: key };
+    const tls = {
+      QUORUMLOG_CLIENT_CA: ca,
+      QUORUMLOG_CLIENT_CERT: cert,
+      QUORUMLOG_CLIENT_KEY: key,
+      QUORUMLOG_CLUSTER_TLS: "none",
+    };
     const proxies = `zk!${cluster.servers}!${new URL(namespace).pathname}/.write_proxy`;
     const runner = spawn("bin/runner", ["run", "RecordGenerator", proxies, "generated", "10"], {
       cwd: projectRoot,

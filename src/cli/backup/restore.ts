@@ -187,7 +187,7 @@ async function targetOf(run: ClientRun, contents: LedgerContents, values: Values
   };
 }
 
-/** Znodes are created open to everyone, or for the login, and keep that ACL until the end of the restore, or for good. */
+/** Without its ACL from the backup, a znode is open to everyone, or belongs to the login. Bookies need that login too. */
 function refuseWiderAccess({ isProtected, owners = [], acls }: LedgerContents, replacesAcls: boolean): void {
   const restoresAcls = acls !== undefined && !replacesAcls;
   if (!isProtected || (restoresAcls && !acls.needsLogin)) return;

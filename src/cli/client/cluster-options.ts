@@ -16,9 +16,11 @@ export function withClusterOptions(command: Command): Command {
     new Option(`${flags[name]}${value}`, `${doc} (env: ${accessVariables[name]})`);
   return withTlsOptions(command)
     .addOption(
-      option("clusterTls", " <hops>", "use TLS to the metadata servers, the bookies, or both").choices(
-        clusterTlsValues,
-      ),
+      option(
+        "clusterTls",
+        " <hops>",
+        "where TLS applies; by default to metadata servers and bookies",
+      ).choices(clusterTlsValues),
     )
     .addOption(option("login", " <file>", "log in to the metadata servers with this JAAS file"))
     .addOption(option("zkEnableSecurity", "", "create znodes that only that user may access"));
@@ -35,11 +37,8 @@ export function applyClusterOptions(command: Command, tls: TlsRequest | undefine
     ...(login && { login }),
     ...(zkEnableSecurity && { zkEnableSecurity }),
   };
-  // The variables, and the flags of `quorumlog stream`, may be meant for write proxies alone.
-  const isForCluster =
-    command.getOptionValueSource("tlsCa") === "cli" && command.parent?.name() !== "quorumlog stream";
   setCommandAccess(
-    readAccess(options, isForCluster ? "all" : "none", (name) =>
+    readAccess(options, (name) =>
       name === "ca" || name === "cert" || name === "key"
         ? { key: `--tls-${name}`, origin: tls?.origins[name] ?? "default" }
         : { key: `${flags[name]} (${accessVariables[name]})`, origin: "command line" },

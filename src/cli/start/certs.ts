@@ -137,7 +137,6 @@ function streamReport(made: readonly Credential[], login: LoginFiles): string {
     CLIENT_CA: absolute(ca),
     CLIENT_CERT: absolute(client?.certificate),
     CLIENT_KEY: absolute(client?.key),
-    CLUSTER_TLS: "all",
     CLIENT_LOGIN: absolute(login.client),
     ZK_ENABLE_SECURITY: "true",
   });
@@ -151,7 +150,6 @@ For a metadata server, add:
   secureClientPort=2281
   java.security.auth.login.config=${login.server}
 For a bookie or a write proxy, add:
-  clusterTls=all
   zkLoginFile=${login.client}
   zkEnableSecurity=true
 For commands:

@@ -8,20 +8,25 @@ import { restoreMarkerPath, unfinishedRestore } from "../ledger/metadata/restore
 import { setSwitch } from "../ledger/metadata/switches.ts";
 import { decodeSegment } from "../stream/segment.ts";
 import { StreamStore } from "../stream/stream-store.ts";
-import { restoreAcls } from "./acl-restore.ts";
+import { createProtected, restoreAcls } from "./acl-restore.ts";
 import type { BackupReader } from "./backup-reader.ts";
-import { type BackupCluster, type ClusterItem, itemsInFlightMax, untilAvailable } from "./cluster.ts";
+import {
+  type BackupCluster,
+  type ClusterItem,
+  itemsInFlightMax,
+  type RestoreTarget,
+  untilAvailable,
+} from "./cluster.ts";
 import { BackupFault } from "./fault.ts";
 import { restoreLedger } from "./ledger-restore.ts";
 import type { LedgerContents, Manifest } from "./manifest.ts";
 
 /**
  * Fills an empty cluster from a verified backup, or continues to. Clients refuse the cluster until it has finished.
- * The namespaces must exist.
  * @throws BackupFault not-empty.
  */
 export function* restoreCluster(
-  cluster: BackupCluster,
+  cluster: RestoreTarget,
   backup: BackupReader<ClusterItem>,
   contents: LedgerContents,
 ): Task<void> {
@@ -29,8 +34,11 @@ export function* restoreCluster(
   const { port, root } = store;
   const { aclStores } = cluster;
   const finish = (): Task<void> => withRetries(port, () => setSwitch(port, root, restoreMarkerPath, false));
-  if ((yield* claimCluster(cluster, backup.manifest, contents)) === "data")
+  if ((yield* claimCluster(cluster, backup.manifest, contents)) === "data") {
+    if (aclStores !== undefined) yield* createProtected(aclStores, store, backup, cluster.restorer);
+    yield* cluster.createNamespaces();
     yield* restoreData(cluster, backup, contents);
+  }
   if (aclStores === undefined || contents.acls === undefined) return yield* finish();
   // The ACLs may keep this client from repeating the earlier steps.
   const marker = utf8(withoutAcls(nameOf(backup.manifest)));

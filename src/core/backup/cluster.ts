@@ -7,7 +7,7 @@ import { LedgerFault } from "../ledger/fault.ts";
 import type { LedgerMetadata } from "../ledger/metadata/ledger-metadata.ts";
 import { keysOf, noPassword } from "../ledger/repair/ledger-repair.ts";
 import type { AclStore } from "../metadata/acl-store.ts";
-import type { Acl } from "../metadata/records.ts";
+import type { Acl, Id } from "../metadata/records.ts";
 import type { BackupFile } from "./record-file.ts";
 
 /** The source of a backup of ledgers and streams, or the target of a restore. */
@@ -24,6 +24,14 @@ export interface BackupCluster {
 export interface AclStores {
   readonly ledgers: AclStore;
   readonly streams: AclStore;
+}
+
+/** The target of a restore. */
+export interface RestoreTarget extends BackupCluster {
+  /** Stands for this client in an ACL. */
+  readonly restorer: Id;
+  /** Creates the namespaces of the backup, unless they exist. */
+  createNamespaces(): Task<void>;
 }
 
 /** Consecutive entries, as bookies store them. They follow those of the ledger's previous file. */

@@ -13,4 +13,6 @@ export interface VersionedAcl {
 export interface AclStore extends Metadata {
   getAcl(path: string, done: Done<VersionedAcl>): void;
   setAcl(path: string, acl: VersionedAcl, done: Done<void>): void;
+  /** Chooses the ACL of each znode that this client creates from now on. Undefined stands for its usual one. */
+  createWith(aclOf: (path: string) => readonly Acl[] | undefined): void;
 }

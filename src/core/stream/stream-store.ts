@@ -159,15 +159,21 @@ export class StreamStore {
       }
       return true;
     } catch (fault) {
-      if (isMetadataFault(fault, "node-exists")) return yield* this.createBelow(root, operations.slice(1));
+      if (isMetadataFault(fault, "node-exists"))
+        return yield* this.createBelow(root, operations.slice(1), restored !== undefined);
       throw fault;
     }
   }
 
   /** Creates a stream whose znode exists as the parent of other streams. @returns false if it is more than that. */
-  private *createBelow(root: string, operations: readonly MetadataOperation[]): Task<boolean> {
-    // A znode with data holds a binding: it is another namespace.
-    if ((yield* this.retried<Znode>((done) => this.metadata.get(root, done))).data.length > 0) return false;
+  private *createBelow(
+    root: string,
+    operations: readonly MetadataOperation[],
+    isRestored: boolean,
+  ): Task<boolean> {
+    // A znode with data holds a binding: it is another namespace. A restore creates those before any stream.
+    if (!isRestored && (yield* this.retried<Znode>((done) => this.metadata.get(root, done))).data.length > 0)
+      return false;
     try {
       yield* this.multi(operations);
       return true;

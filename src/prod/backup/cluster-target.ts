@@ -1,15 +1,20 @@
+import { createHash } from "node:crypto";
 import { BackupReader } from "../../core/backup/backup-reader.ts";
 import type { AclStores } from "../../core/backup/cluster.ts";
 import { resetCluster } from "../../core/backup/cluster-reset.ts";
-import { claimCluster, refuseStreams, restoreCluster } from "../../core/backup/cluster-restore.ts";
+import { refuseStreams, restoreCluster } from "../../core/backup/cluster-restore.ts";
 import type { LedgerContents } from "../../core/backup/manifest.ts";
+import { withoutWaiting } from "../../core/base/task.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
-import { withMetadata } from "../ledger/cluster-tools.ts";
+import type { ClusterAccess } from "../client/cluster-access.ts";
+import { commandAccess } from "../client/command-access.ts";
+import { awaited, withMetadata } from "../ledger/cluster-tools.ts";
 import { LedgerTools } from "../ledger/ledger-tools.ts";
 import { retryFor } from "../metadata/client/reconnects.ts";
+import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { ensureFormatted, ensureNamespace, hasNamespace, isFormatted } from "../stream/provision.ts";
 import type { BackupProgress } from "./directory.ts";
@@ -52,16 +57,42 @@ export async function restoreLedgers(
 ): Promise<void> {
   const { metadata: zkServers, namespaceServers, root, zkTimeoutMs, timeoutMs } = target;
   await promisedTask(backup.verify());
-  await withMetadata({ zkServers: namespaceServers, zkTimeoutMs, timeoutMs }, async (streamMetadata) => {
+  const access = contents.isProtected ? await restorerAccess(backup) : commandAccess();
+  const restore = async (streamMetadata: ZookeeperMetadata): Promise<void> => {
     retryFor(streamMetadata, timeoutMs);
-    await withMetadata({ zkServers, zkTimeoutMs, timeoutMs }, (metadata) =>
-      formatIfEmpty(metadata, streamMetadata, contents, target),
+    await withMetadata(
+      { zkServers, zkTimeoutMs, timeoutMs },
+      (metadata) => formatIfEmpty(metadata, streamMetadata, contents, target),
+      access,
     );
-    await LedgerTools.use({ zkServers, zkTimeoutMs, ledgersRoot: root }, (tools, ledgerMetadata) => {
-      retryFor(ledgerMetadata, timeoutMs);
-      return fill(tools, { ledgers: ledgerMetadata, streams: streamMetadata }, backup, contents, target);
-    });
-  });
+    await LedgerTools.use(
+      { zkServers, zkTimeoutMs, ledgersRoot: root },
+      (tools, ledgerMetadata) => {
+        retryFor(ledgerMetadata, timeoutMs);
+        return fill(tools, { ledgers: ledgerMetadata, streams: streamMetadata }, backup, contents, target);
+      },
+      access,
+    );
+  };
+  await withMetadata({ zkServers: namespaceServers, zkTimeoutMs, timeoutMs }, restore, access);
+}
+
+/**
+ * The command's credentials, and an identity for the znodes that it creates, because it may have no login. The password
+ * is a hash of the catalog: another attempt has the same one, and only a holder of the backup can compute it.
+ */
+async function restorerAccess(backup: BackupReader): Promise<ClusterAccess> {
+  const { cluster, startedAtMs, catalog } = backup.manifest;
+  const hash = createHash("sha256").update(`${cluster} ${startedAtMs}`);
+  await promisedTask(
+    backup.read(
+      catalog,
+      withoutWaiting((records) => {
+        for (const record of records) hash.update(record);
+      }),
+    ),
+  );
+  return { ...commandAccess(), digest: `quorumlog-restore:${hash.digest("hex")}` };
 }
 
 async function formatIfEmpty(
@@ -87,10 +118,20 @@ async function fill(
 ): Promise<void> {
   const streamMetadata = stores.streams;
   const aclStores = ignoresAcls ? undefined : stores;
-  const cluster = { context: tools.context, streamMetadata, aclStores, timeout: timeoutMs * millisecond };
-  const next = await tools.run(claimCluster(cluster, backup.manifest, contents));
-  for (const { path, binding } of next === "data" ? contents.namespaces : [])
-    await ensureNamespace(streamMetadata, { servers: namespaceServers, path }, { servers, root }, binding);
+  const createNamespaces = async (): Promise<void> => {
+    for (const { path, binding } of contents.namespaces)
+      await ensureNamespace(streamMetadata, { servers: namespaceServers, path }, { servers, root }, binding);
+    tools.turns.enter();
+  };
+  const cluster = {
+    context: tools.context,
+    streamMetadata,
+    aclStores,
+    timeout: timeoutMs * millisecond,
+    // The servers replace it with all identities of the connection. Bookies share the login among them.
+    restorer: contents.isProtected ? { scheme: "auth", id: "" } : { scheme: "world", id: "anyone" },
+    createNamespaces: () => awaited(createNamespaces()),
+  };
   const progress: BackupProgress = (step, bytes) => {
     // Updates the clock after a slow read, or the next requests would time out at once.
     tools.turns.enter();

@@ -14,6 +14,8 @@ export interface ClusterAccess {
   readonly clusterTls: ClusterTls;
   readonly login: Login | undefined;
   readonly zkEnableSecurity: boolean;
+  /** `user:password` of a further identity on the metadata servers, in the scheme `digest`. */
+  readonly digest?: string;
 }
 
 export const plainAccess: ClusterAccess = {
@@ -22,6 +24,11 @@ export const plainAccess: ClusterAccess = {
   login: undefined,
   zkEnableSecurity: false,
 };
+
+/** A process that has a certificate uses it on every connection. */
+export function defaultClusterTls(hasTls: boolean): ClusterTls {
+  return hasTls ? "all" : "none";
+}
 
 /** @returns undefined if that hop is plaintext. */
 export function tlsTo(
@@ -44,16 +51,11 @@ const libraryNames: OptionNames = (name) => ({
 
 /**
  * Validates options, and reads their files.
- * @param usualTls the default of `clusterTls` when `tls` is set.
  * @throws LogError bad-configuration.
  */
-export function readAccess(
-  options: ClusterOptions,
-  usualTls: ClusterTls,
-  named: OptionNames = libraryNames,
-): ClusterAccess {
+export function readAccess(options: ClusterOptions, named: OptionNames = libraryNames): ClusterAccess {
   const files = checkedTls(options.tls);
-  const { clusterTls = files === undefined ? "none" : usualTls } = options;
+  const { clusterTls = defaultClusterTls(files !== undefined) } = options;
   const fault = (text: string): LogError => new LogError("bad-configuration", text);
   const tlsIs = `${named("clusterTls").key} is ${shown(clusterTls)}`;
   if (!clusterTlsValues.includes(clusterTls))
@@ -81,7 +83,7 @@ function loginOf(login: ClusterOptions["login"]): Login | undefined {
 }
 
 /** The same credentials, as options of the library's clients. */
-export function optionsOf({ tls, login, ...rest }: ClusterAccess): ClusterOptions {
+export function optionsOf({ tls, login, digest: _, ...rest }: ClusterAccess): ClusterOptions {
   return {
     ...rest,
     ...(tls && { tls: { ...tlsOptionsOf(latest(tls)), ...validFilesOf(tls) } }),

@@ -9,8 +9,8 @@ export interface ClusterOptions {
   /** The CA, and this client's certificate and key: paths of PEM files, or their contents. */
   readonly tls?: TlsOptions;
   /**
-   * Where `tls` applies. There is no fallback to plaintext. The default is `all`, but `none` for a
-   * `StreamClient`, which always uses `tls` for write proxies.
+   * Which connections to metadata servers and bookies use `tls`. There is no fallback to plaintext. A
+   * `StreamClient` always uses it for write proxies. Default: `all`.
    */
   readonly clusterTls?: ClusterTls;
   /** The SASL login for the metadata servers, or the path of a JAAS file with a section `Client`. */

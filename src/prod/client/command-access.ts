@@ -27,7 +27,7 @@ export function setCommandAccess(access: ClusterAccess): void {
  * @throws LogError bad-configuration.
  */
 export function commandAccess(): ClusterAccess {
-  chosen ??= readAccess(environmentOptions(), "none", (name) => ({
+  chosen ??= readAccess(environmentOptions(), (name) => ({
     key: accessVariables[name],
     origin: "environment",
   }));

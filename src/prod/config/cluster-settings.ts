@@ -1,6 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Login } from "../../core/metadata/digest-md5.ts";
-import type { ClusterAccess } from "../client/cluster-access.ts";
+import { type ClusterAccess, defaultClusterTls } from "../client/cluster-access.ts";
 import { type ClusterTls, clusterTlsValues } from "../client/cluster-options.ts";
 import { readLogin } from "../tls/jaas.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
@@ -20,13 +20,11 @@ export const clusterRules: RulesOf<ClusterValues> = {
   zkEnableSecurity: trueOrFalse(false),
 };
 
-/** @param usualTls the default of `clusterTls` for a server with a certificate. */
 export function readClusterAccess(
   config: ReaderOf<ClusterValues & { tlsCert: string }>,
   tls: ServerTls | undefined,
-  usualTls: ClusterTls,
 ): ClusterAccess {
-  const clusterTls = config.get("clusterTls") ?? (tls === undefined ? "none" : usualTls);
+  const clusterTls = config.get("clusterTls") ?? defaultClusterTls(tls !== undefined);
   if (clusterTls !== "none" && !config.has("tlsCert"))
     config.refuse("clusterTls", "This server has no certificate. Set tlsCert, tlsKey and tlsCa.");
   const zkEnableSecurity = config.get("zkEnableSecurity");

@@ -66,7 +66,7 @@ export function readBookieSecurity(
     for (const key of ["tlsRequired", "tlsClientAuthentication"] as const)
       if (config.has(key) && config.get(key))
         config.refuse(key, "This bookie has no certificate. Set tlsCert, tlsKey and tlsCa.");
-  return { tls: tls && { ...tls, acceptsPlaintext }, access: readClusterAccess(config, tls, "all") };
+  return { tls: tls && { ...tls, acceptsPlaintext }, access: readClusterAccess(config, tls) };
 }
 
 /** Translates BookKeeper's TLS keys into ours. */

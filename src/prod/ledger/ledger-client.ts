@@ -53,7 +53,7 @@ export class LedgerClient {
   /** @throws LedgerFault bad-arguments. */
   constructor(options: LedgerClientOptions = {}) {
     const { zkServers, ledgersRoot, zkTimeoutMs, timeoutMs } = argument(() => checkedClient(options));
-    const access = argument(() => readAccess(options, "all"));
+    const access = argument(() => readAccess(options));
     this.servers = zkServers;
     const clock = new SystemClock(this.turns);
     const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access, identityPath: ledgersRoot };

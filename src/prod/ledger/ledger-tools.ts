@@ -16,6 +16,7 @@ import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
 import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
+import type { ClusterAccess } from "../client/cluster-access.ts";
 import { commandAccess, warnOnce } from "../client/command-access.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
@@ -63,9 +64,9 @@ export class LedgerTools {
   static async use<T>(
     settings: Pick<BookieSettings, "zkServers" | "zkTimeoutMs" | "ledgersRoot">,
     work: (tools: LedgerTools, metadata: ZookeeperMetadata) => Promise<T>,
+    access: ClusterAccess = commandAccess(),
   ): Promise<T> {
     const { zkServers, zkTimeoutMs, ledgersRoot } = settings;
-    const access = commandAccess();
     const turns = new Turns();
     const clock = new SystemClock(turns);
     const metadata = new ZookeeperMetadata(

@@ -55,7 +55,7 @@ export class LockClient {
       return {
         servers: checkedZkServers(options.zkServers),
         sessionTimeoutMs: Math.ceil(checkedTimeoutMs(options.zkTimeoutMs ?? 10_000, "zkTimeoutMs")),
-        access: readAccess(options, "all"),
+        access: readAccess(options),
         timeoutMs: options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs),
       };
     });

@@ -128,11 +128,10 @@ export function loadProxySettings(file: string, environment: Environment = proce
         "allowed: ensemble size >= write quorum >= ack quorum",
     );
   const host = config.get("listenHost");
-  const dials = (config.get("clusterTls") ?? "none") !== "none";
+  const dials = config.get("clusterTls") !== "none";
   const tls = readServerTls(config, servingOn([{ key: "listenHost", host }], undefined, dials));
   checkClientAuth(config, { key: "listenHost", host }, tls);
-  // Earlier releases used the certificate for writers alone.
-  const access = readClusterAccess(config, tls, "none");
+  const access = readClusterAccess(config, tls);
   const zkTimeoutMs = config.get("zkSessionTimeoutSeconds") * 1_000;
   const logLevel = config.get("logLevel");
   const idleSeconds = config.get("idleStreamTimeoutSeconds");

@@ -100,7 +100,7 @@ export class StreamClient {
     ]);
     const namespace = checkedText("namespace", options.namespace);
     this.timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
-    const access = readAccess(options, "none");
+    const access = readAccess(options);
     this.cluster = new StreamCluster(
       namespace,
       checkedTimeoutMs(options.zkTimeoutMs ?? 10_000, "zkTimeoutMs"),

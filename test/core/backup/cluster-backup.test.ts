@@ -30,6 +30,7 @@ class BackedUp {
     context: this.rig.run(this.ports.ledgers.begin()),
     streamMetadata: this.ports.metadata,
     timeout: second,
+    *createNamespaces() {},
   };
   readonly directory = {
     disk: new SimDisk(new DiskWorld(this.rig.world.scheduler, this.ports.process, this.rig.world)),

@@ -46,7 +46,7 @@ function configurations(host: number): Record<string, readonly string[]> {
       ...tls(`bookie${host}`),
       ...cluster,
     ],
-    [`proxy${host}`]: [`listenHost=${ip(host)}`, ...tls(`proxy${host}`), "clusterTls=all", ...cluster],
+    [`proxy${host}`]: [`listenHost=${ip(host)}`, ...tls(`proxy${host}`), ...cluster],
   };
 }
 

@@ -9,6 +9,8 @@ export interface Container {
   readonly name: string;
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string | number>>;
+  /** The directory that replaces /etc/quorumlog, if it is not `secrets`. */
+  readonly secret?: string;
   readonly restartsOnFailure?: boolean;
 }
 
@@ -70,7 +72,7 @@ export class Containers {
   }
 
   /** A command line that runs a container's command wherever it is typed. */
-  commandLine({ name, command, environment }: Container): string {
+  commandLine({ name, command, environment, secret = this.secrets }: Container): string {
     const root = path.join(this.shell.home, name);
     for (const directory of ["tmp", "data"]) fs.mkdirSync(`${root}/${directory}`, { recursive: true });
     const variables = Object.entries(environment).map(([key, value]) => `${key}=${value}`);
@@ -78,7 +80,7 @@ export class Containers {
       word
         .replaceAll("/tmp/", `${root}/tmp/`)
         .replaceAll("/var/lib/quorumlog", `${root}/data`)
-        .replaceAll("/etc/quorumlog", this.secrets),
+        .replaceAll("/etc/quorumlog", secret),
     );
     return words.map(quoted).join(" ");
   }

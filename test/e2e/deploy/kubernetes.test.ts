@@ -10,6 +10,8 @@ import { textOf } from "./files.ts";
 
 const manual = readDocumentCode(path.join(projectRoot, "docs/DEPLOYMENT.md"));
 
+const secretOf = ({ volumes }): string => volumes.find(({ secret }) => secret).secret.secretName;
+
 /** The pods of a StatefulSet or a Job, with the port of their readiness probe. */
 function podsOf({ kind, metadata, spec }): (Container & { readonly httpPort?: number })[] {
   if (kind !== "StatefulSet" && kind !== "Job") return [];
@@ -18,6 +20,7 @@ function podsOf({ kind, metadata, spec }): (Container & { readonly httpPort?: nu
     name: kind === "Job" ? metadata.name : `${metadata.name}-${index}.${spec.serviceName}`,
     command: [...command, ...args],
     environment: Object.fromEntries(env.map(({ name, value = index }) => [name, value])),
+    secret: secretOf(spec.template.spec),
     httpPort: ports.find(({ name }) => name === readinessProbe.httpGet.port)?.containerPort,
   }));
 }
@@ -34,11 +37,23 @@ describe("e2e: the pods of deploy/kubernetes", function () {
   });
   afterEach(() => containers?.close());
 
-  /** Creates the certificates as the manual does, starts the pods, and waits until they are ready. */
+  /** Creates the certificates and secrets as the manual does, starts the pods, and waits until they are ready. */
   async function apply(name: string): Promise<{ pods: Container[]; servers: number }> {
     const [, flags] = new RegExp(`^quorumlog certs --out ${name} (.*)$`, "m").exec(manual) ?? [];
     await containers.type(`quorumlog certs --out ${containers.secrets} ${flags}`);
-    const pods = loadAll(textOf(`kubernetes/${name}.yaml`)).flatMap(podsOf);
+    const directoryOf = (secret: string): string => `${containers.secrets}.${secret}`;
+    const lines = manual
+      .split("\n")
+      .filter((line) => line.startsWith("files()") || line.includes(`$(files ${name}/`));
+    await containers.type(`ln -s ${containers.secrets} ${name}`);
+    await containers.type(
+      `kubectl() { to=${directoryOf("$4")}; shift 4; mkdir $to; for one; do cp \${one#--from-file=} $to || return; done; }`,
+    );
+    for (const line of lines) await containers.type(line);
+    expect(await containers.type(`ls ${directoryOf("*")}`)).not.to.match(/admin|ca-key/);
+    const pods = loadAll(textOf(`kubernetes/${name}.yaml`))
+      .flatMap(podsOf)
+      .map((pod) => ({ ...pod, secret: directoryOf(pod.secret as string) }));
     await containers.start(pods);
     const servers = pods.filter(({ httpPort }) => httpPort !== undefined);
     for (const { name: host, httpPort } of servers)
@@ -59,6 +74,16 @@ describe("e2e: the pods of deploy/kubernetes", function () {
     const quorumlog = containers.commandLine({ ...(pods.at(-1) as Container), command: ["quorumlog"] });
     await containers.type(`${quorumlog} stream create orders && ${quorumlog} stream append orders coffee`);
     await expectHealthy(quorumlog, servers);
+
+    const job = loadAll(textOf("kubernetes/backups.yaml")).find(
+      ({ metadata }) => metadata.name === "quorumlog-backup-streams",
+    );
+    const [backup] = podsOf({ ...job, kind: "Job", spec: job.spec.jobTemplate.spec });
+    const command = backup.command.map((word) => word.replace("=/backups/", "=/tmp/"));
+    const secret = `${containers.secrets}.${backup.secret}`;
+    expect(await containers.type(containers.commandLine({ ...backup, command, secret }))).to.contain(
+      "1 stream",
+    );
   });
 
   it("form a broker cluster with TLS", async () => {

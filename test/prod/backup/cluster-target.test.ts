@@ -116,6 +116,17 @@ describe("the backup and restore of a bookie cluster @slow", function () {
         withBackup(path.join(other.root, "backup"), progress, (backup) =>
           restoreLedgers(backup, backup.manifest.contents, to),
         );
+      // An interruption before the last step leaves no znode open.
+      const early = restore((step) => {
+        if (step === "copied") throw new Error("interrupted");
+      });
+      expect(await early.catch(String)).to.contain("interrupted");
+      await target.session(target.plain, {}, async (metadata) => {
+        for (const znode of ["/streams", "/streams/a", "/ledgers/00/0000/L0000"]) {
+          const write = promised((done) => metadata.set(znode, nothing, -1, done));
+          expect(await write.catch(({ code }) => code), znode).to.equal("not-authorised");
+        }
+      });
       // The first step creates the stream, and the second sets the ACLs of a tree.
       let steps = 0;
       const interrupted = restore((step) => {

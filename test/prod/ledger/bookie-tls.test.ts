@@ -26,19 +26,15 @@ const info: OutgoingRequest = { type: "bookie-info" };
 /** Resolves with the status of the response, or with why the client gave up. */
 function ask(address: string, options: ClusterOptions, request: OutgoingRequest = info): Promise<string> {
   return new Promise((resolve) => {
-    const wire = bookieNetwork(new Turns(), readAccess(options, "all"), resolve).connect(
-      address,
-      bookieProtocol,
-      {
-        opened: () => undefined,
-        frame: (frame) => {
-          resolve(decodeResponse(frame).status);
-          wire.close();
-        },
-        drained: () => undefined,
-        closed: resolve,
+    const wire = bookieNetwork(new Turns(), readAccess(options), resolve).connect(address, bookieProtocol, {
+      opened: () => undefined,
+      frame: (frame) => {
+        resolve(decodeResponse(frame).status);
+        wire.close();
       },
-    );
+      drained: () => undefined,
+      closed: resolve,
+    });
     wire.send(encodeOutgoingRequest(request, 1n));
   });
 }
@@ -216,7 +212,7 @@ describe("bookies with TLS", () => {
     });
 
     it("keeps the metadata and bookie connections of a write proxy with a certificate as they were", () => {
-      expect(bench.load("proxy", ...cluster.tlsLines("bookie")).access.clusterTls).to.equal("none");
+      expect(bench.load("proxy", ...cluster.tlsLines("bookie")).access.clusterTls).to.equal("all");
     });
   });
 });

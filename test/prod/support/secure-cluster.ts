@@ -81,7 +81,7 @@ export class SecureCluster {
     options: ClusterOptions,
     work: (metadata: ZookeeperMetadata) => Promise<T>,
   ): Promise<T> {
-    return withMetadata({ zkServers, zkTimeoutMs: 4_000 }, work, readAccess(options, "all"));
+    return withMetadata({ zkServers, zkTimeoutMs: 4_000 }, work, readAccess(options));
   }
 
   async format(): Promise<void> {

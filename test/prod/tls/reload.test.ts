@@ -70,7 +70,7 @@ describe("reloading certificates and accounts @slow", function () {
     const intermediate = new Authority("intermediate", {}, kept);
     const ca = removed.certificate + kept.certificate;
     const files = { ca: cluster.write("both.pem", [ca]), ...save(cluster.root, "own", kept.node("n0")) };
-    const access = readAccess({ tls: files }, "all");
+    const access = readAccess({ tls: files });
     expect(optionsOf(access).tls).to.deep.equal(files);
     const port = await serve(access.tls);
     const httpsPort = await listen(createHttpsServer(access.tls, {}, () => undefined));

@@ -20,7 +20,7 @@ type Producer = Omit<Writer, "stored">;
 /** Our clients have default settings, and are given only the first addresses. `stored` reads at the present ones. */
 export async function createWriters(fleet: Fleet): Promise<Record<string, Writer>> {
   const tls = fleet.tlsFiles("client-writer");
-  const access = readAccess({ tls }, "all");
+  const access = readAccess({ tls });
   const tail =
     (service: string, ...name: string[]) =>
     () =>

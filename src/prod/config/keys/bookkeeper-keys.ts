@@ -4,7 +4,7 @@ export const noRacks: string =
   "Copies are placed on different hosts, without regard to racks, zones or disk sizes. Remove this " +
   "line, and put each bookie host in its own failure domain.";
 export const ownCertificate: string =
-  "A server uses one certificate, also as a client. Set tlsCert, tlsKey and tlsCa to PEM files, and clusterTls=all.";
+  "A server uses one certificate, also as a client. Set tlsCert, tlsKey and tlsCa to PEM files.";
 const zookeeperOnly =
   "Ledger metadata is kept in ZooKeeper's protocol only. Remove this line, and set metadataServiceUri.";
 

@@ -163,6 +163,7 @@ export function guardedClient(
   const cancelPause = takeServersFrom(list, connection);
   const dialler = new ServerDialler(access, serversOf(servers).length, distrusted);
   const stopDialling = dialWith(dialler, connection, STATES, dialled);
+  if (access.digest !== undefined) client.addAuthInfo("digest", Buffer.from(access.digest));
   const acl =
     access.zkEnableSecurity && access.login !== undefined ? protectedAcl(access.login.user) : openAcl;
   return {

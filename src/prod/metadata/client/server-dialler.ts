@@ -158,7 +158,7 @@ export class ServerDialler {
   private get guess(): string {
     return this.context === undefined
       ? "If that is its secureClientPort, use a certificate and set clusterTls (QUORUMLOG_CLUSTER_TLS) to all"
-      : "Check that this is its secureClientPort, and that this client has a certificate with a role, signed by its CA";
+      : "Check that this is its secureClientPort, and that this client has a certificate with a role, signed by its CA. If the metadata servers have no TLS, set clusterTls (QUORUMLOG_CLUSTER_TLS) to none";
   }
 }
 

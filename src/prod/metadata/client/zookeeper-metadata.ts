@@ -1,4 +1,4 @@
-import type { Client, Event, Stat } from "node-zookeeper-client";
+import type { ACL, Client, Event, Stat } from "node-zookeeper-client";
 import type { Done } from "../../../core/base/task.ts";
 import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { Clock, Timer } from "../../../core/io/clock.ts";
@@ -17,6 +17,7 @@ import {
 } from "../../../core/io/metadata.ts";
 import type { VersionedAcl } from "../../../core/metadata/acl-store.ts";
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
+import type { Acl } from "../../../core/metadata/records.ts";
 import type { ServerList } from "../../../core/metadata/server-list.ts";
 import { ServerWatchdog } from "../../../core/metadata/server-watchdog.ts";
 import type { Turns } from "../../base/turn.ts";
@@ -94,6 +95,7 @@ export class ZookeeperMetadata implements Metadata {
   private heardAt: Micros;
   private connectedAt: Micros = 0;
   private probe: Timer | undefined;
+  private chosenAcl: ((path: string) => readonly Acl[] | undefined) | undefined;
 
   constructor(options: ZookeeperMetadataOptions, clock: Clock, turns: Turns) {
     this.options = options;
@@ -373,7 +375,7 @@ export class ZookeeperMetadata implements Metadata {
     if (this.tooLarge(path, data.length, done)) return;
     this.call<string>(
       path,
-      (client, settle) => client.create(path, bufferOf(data), this.current.acl, flags[kind], settle),
+      (client, settle) => client.create(path, bufferOf(data), this.aclFor(path), flags[kind], settle),
       done,
     );
   }
@@ -463,7 +465,7 @@ export class ZookeeperMetadata implements Metadata {
       const transaction = client.transaction();
       for (const one of operations) {
         if (one.type === "create")
-          transaction.create(one.path, bufferOf(one.data), this.current.acl, flags[one.kind]);
+          transaction.create(one.path, bufferOf(one.data), this.aclFor(one.path), flags[one.kind]);
         else if (one.type === "set") transaction.setData(one.path, bufferOf(one.data));
         else if (one.type === "remove") transaction.remove(one.path);
         else transaction.check(one.path);
@@ -508,6 +510,15 @@ export class ZookeeperMetadata implements Metadata {
     const write = (client: Client, settle: Settle<void>): void =>
       client.setACL(path, libraryAcl(acl), version, (error) => settle(error, undefined));
     this.call(path, write, done);
+  }
+
+  createWith(aclOf: (path: string) => readonly Acl[] | undefined): void {
+    this.chosenAcl = aclOf;
+  }
+
+  private aclFor(path: string): ACL[] {
+    const chosen = this.chosenAcl?.(path);
+    return chosen === undefined ? this.current.acl : libraryAcl(chosen);
   }
 
   private tooLarge<T>(path: string, bytes: number, done: Done<T>): boolean {

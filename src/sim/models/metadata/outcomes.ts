@@ -11,6 +11,7 @@ import {
 import { isPath } from "../../../core/io/znode-path.ts";
 import { openAcl } from "../../../core/metadata/acl.ts";
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
+import type { Acl } from "../../../core/metadata/records.ts";
 import type { Outcome, Write } from "../../../core/metadata/write.ts";
 import type { ZnodeView } from "../../../core/metadata/znode.ts";
 
@@ -31,11 +32,11 @@ const codes = new Map<number, MetadataFaultCode>([
   [errors.notEmpty, "not-empty"],
 ]);
 
-export function writeOf(operation: MetadataOperation): Write {
+export function writeOf(operation: MetadataOperation, acl: readonly Acl[] = openAcl): Write {
   const { path } = operation;
   switch (operation.type) {
     case "create":
-      return { op: "create", path, data: operation.data, acl: openAcl, flags: flags[operation.kind] };
+      return { op: "create", path, data: operation.data, acl, flags: flags[operation.kind] };
     case "set":
       return { op: "setData", path, data: operation.data, version: operation.version };
     case "remove":

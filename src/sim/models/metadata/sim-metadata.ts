@@ -14,6 +14,7 @@ import {
   type ZnodeStat,
 } from "../../../core/io/metadata.ts";
 import type { AclStore, VersionedAcl } from "../../../core/metadata/acl-store.ts";
+import type { Acl } from "../../../core/metadata/records.ts";
 import type { Watcher, WatchKind } from "../../../core/metadata/watches.ts";
 import type { SimProcess } from "../../world/process.ts";
 import { isRefused, type SimEnsemble } from "./ensemble.ts";
@@ -70,6 +71,7 @@ export class SimMetadata implements AclStore {
   private requests = 0;
   private dials = 0;
   private isPartitioned = false;
+  private chosenAcl: ((path: string) => readonly Acl[] | undefined) | undefined;
 
   constructor(ensemble: SimEnsemble, process: SimProcess, clock: Clock, timeout: Micros = defaultTimeout) {
     this.ensemble = ensemble;
@@ -347,7 +349,7 @@ export class SimMetadata implements AclStore {
   ): void {
     const bytes = "data" in operation ? operation.data.length : 0;
     const execute = (session: bigint): CallResult<T> => {
-      const outcome = this.ensemble.write(session, writeOf(operation));
+      const outcome = this.ensemble.write(session, this.writeOf(operation));
       if (isRefused(outcome)) return { fault: faultOf(operation.path, outcome.err) };
       return { value: valueFrom(resultOf(operation, outcome)) };
     };
@@ -372,7 +374,10 @@ export class SimMetadata implements AclStore {
     const [first] = operations;
     if (first === undefined) return this.clock.soon(() => done(undefined, []));
     const execute = (session: bigint): CallResult<readonly MetadataResult[]> => {
-      const outcome = this.ensemble.write(session, { op: "multi", parts: operations.map(writeOf) });
+      const outcome = this.ensemble.write(session, {
+        op: "multi",
+        parts: operations.map((one) => this.writeOf(one)),
+      });
       const { parts = [] } = outcome;
       const refused = parts.findIndex(({ err }) => err !== 0);
       const part = parts[refused];
@@ -380,6 +385,14 @@ export class SimMetadata implements AclStore {
       return { value: operations.map((one, at) => resultOf(one, parts[at] ?? outcome)) };
     };
     this.call({ verb: "multi", path: first.path }, bytesOf(operations), execute, done);
+  }
+
+  createWith(aclOf: (path: string) => readonly Acl[] | undefined): void {
+    this.chosenAcl = aclOf;
+  }
+
+  private writeOf(operation: MetadataOperation): ReturnType<typeof writeOf> {
+    return writeOf(operation, this.chosenAcl?.(operation.path));
   }
 
   getAcl(path: string, done: Done<VersionedAcl>): void {

@@ -183,15 +183,15 @@ describe("a bookie that has lost a fence of a ledger that no longer names it", (
     expect(() => cluster.append(writer)).to.throw("fenced");
   });
 
-  it("refuses the writer if it may not read the ledger's znode, and a copy too", () => {
+  it("refuses the writer if it may not read the ledger's znode, and stores a copy only behind a fence", () => {
     const rig = recovered();
     const { cluster, host, writer } = rig;
     decommissionAndErase(rig);
     awaitReady(cluster, host);
     deny(host, cluster.store.pathOf(writer.ledgerId));
     expect(() => cluster.append(writer)).to.throw();
-    expect(addTo(cluster, host, writer.ledgerId, "RECOVERY_ADD")).to.equal("EIO");
-    expect(host.node.entries.ledgers.has(writer.ledgerId)).to.equal(false);
+    expect(addTo(cluster, host, writer.ledgerId, "RECOVERY_ADD")).to.equal("EOK");
+    expect(addTo(cluster, host, writer.ledgerId)).to.equal("EFENCED");
   });
 
   it("refuses the writer if a restore of the metadata has dropped its cookie", () => {

@@ -23,6 +23,19 @@ export interface Refusal {
 /** What a lookup has found: the request is refused, served after the ledger has been fenced, or served as usual. */
 export type Finding = Refusal | "needs-fence" | undefined;
 
+/** The ledger exists, but an ACL hides whether it is open. */
+interface Hidden extends Refusal {
+  readonly isHidden: true;
+}
+
+type Lookup = Finding | Hidden;
+
+/** A recovery add passes a fence, so it is safe to set one and serve it. A restore of a protected ledger needs that. */
+function findingOf(request: StoreRequest, lookup: Lookup): Finding {
+  const isRecovery = request.type === "add" && request.flag === "RECOVERY_ADD";
+  return isRecovery && typeof lookup === "object" && "isHidden" in lookup ? "needs-fence" : lookup;
+}
+
 export interface CollectedLedgersOptions {
   readonly metadata: Pick<LedgerStore, "find">;
   readonly guard: Pick<MetadataGuard, "isVerified" | "areFencesChecked" | "mayHaveLostFences" | "enrolled">;
@@ -56,7 +69,7 @@ export class CollectedLedgers {
   private readonly remembered = new Set<bigint>();
   /** Any ledger up to the bound of its range may have been collected. */
   private readonly bounds: Record<keyof IdBounds, bigint>;
-  private readonly waiting = new Map<bigint, ((finding: Finding) => void)[]>();
+  private readonly waiting = new Map<bigint, ((finding: Lookup) => void)[]>();
   private waitingBytes = 0;
 
   constructor(options: CollectedLedgersOptions) {
@@ -118,7 +131,7 @@ export class CollectedLedgers {
     this.waitingBytes += copy.body.length;
     queue.push((finding) => {
       this.waitingBytes -= copy.body.length;
-      done(copy, finding);
+      done(copy, findingOf(copy, finding));
     });
     if (queue.length > 1) return;
     this.waiting.set(ledgerId, queue);
@@ -129,7 +142,7 @@ export class CollectedLedgers {
     });
   }
 
-  private *findingFor(ledgerId: bigint): Task<Finding> {
+  private *findingFor(ledgerId: bigint): Task<Lookup> {
     const { metadata, guard } = this.options;
     try {
       const found = yield* metadata.find(ledgerId);
@@ -143,11 +156,11 @@ export class CollectedLedgers {
       if (code !== "not-authorised") return { status: "EIO", why: `cannot check that it exists: ${message}` };
       // Only a znode that exists can deny access, so garbage collection has not dropped the fence.
       if (!guard.mayHaveLostFences) return undefined;
-      return { status: "EIO", why: `cannot check that it is open: ${message}` };
+      return { status: "EIO", why: `cannot check that it is open: ${message}`, isHidden: true };
     }
   }
 
-  private release(ledgerId: bigint, finding: Finding): void {
+  private release(ledgerId: bigint, finding: Lookup): void {
     const queue = this.waiting.get(ledgerId) ?? [];
     this.waiting.delete(ledgerId);
     for (const done of queue) done(finding);

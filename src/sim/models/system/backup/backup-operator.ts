@@ -28,12 +28,13 @@ import { StreamProcess, type StreamRun } from "../../stream/stream-process.ts";
 import { namespace } from "../../stream/stream-settings.ts";
 import { ExpectedBackup, failBackup } from "./expected-backup.ts";
 import type { PlainLedger } from "./plain-ledgers.ts";
-import { checkAcls, type ProtectedZnode } from "./protected-znodes.ts";
+import { checkAcls, checkCreatedAcls, type ProtectedZnode } from "./protected-znodes.ts";
 import type { TargetCluster } from "./target-cluster.ts";
 
 /** The rest of the run is for the restore. */
 const backupsUntil: Micros = 12 * second;
 const timeout: Micros = second;
+const restorer = { scheme: "digest", id: "restorer:hash" };
 const leaseTimeout: Micros = 450 * millisecond;
 export const binding: Binding = {
   bkZkServers: "",
@@ -123,7 +124,7 @@ export class BackupOperator {
         const backup = yield* this.checkDirectory(directory);
         if (this.powerLosses.strikes()) world.at(world.now() + dice.below(600 * millisecond), cutPower);
         if (backup?.manifest.generation === this.acknowledgedGeneration && world.now() > backupsUntil) {
-          this.chosen ??= dice.pick(backup.generations).manifest.generation;
+          this.chosen ??= this.choose(dice.pick(backup.generations));
           yield* this.restore(ports, target, backup.select(this.chosen));
         } else yield* this.backUp(source, directory, lease);
       } catch (error) {
@@ -180,6 +181,11 @@ export class BackupOperator {
     return backup;
   }
 
+  private choose(backup: BackupReader): number {
+    this.target.observeCreations(checkCreatedAcls(this.run, this.target.root, this.expectedOf(backup).acls));
+    return backup.manifest.generation;
+  }
+
   private expectedOf({ manifest }: BackupReader): ExpectedBackup {
     const expected = this.expected.get(manifest.startedAtMs);
     assert(expected !== undefined, "the operator has started this backup");
@@ -197,7 +203,14 @@ export class BackupOperator {
     try {
       if (!this.target.isTouched || (yield* isRefused(ledgers)))
         return yield* restoreCluster(
-          { context, streamMetadata: metadata, timeout, aclStores: { ledgers: metadata, streams: metadata } },
+          {
+            context,
+            streamMetadata: metadata,
+            timeout,
+            aclStores: { ledgers: metadata, streams: metadata },
+            restorer,
+            *createNamespaces() {},
+          },
           backup,
           backup.manifest.contents as LedgerContents,
         );

@@ -55,6 +55,24 @@ function resolved(root: string, path: string): string {
   return path === "" ? root : `${root}/${path}`;
 }
 
+/** @returns a check that a restore creates a znode with its ACL, and does not add that later. */
+export function checkCreatedAcls(
+  { world }: StreamRun,
+  root: string,
+  expected: readonly ProtectedZnode[],
+): (path: string, acl: readonly Acl[]) => void {
+  const wanted = new Map(expected.map(({ path, acl }) => [resolved(root, path), acl]));
+  return (path, acl) => {
+    if (wanted.get(path)?.some((entry) => !acl.some(({ id }) => id.id === entry.id.id)))
+      world.fail({
+        checker: "restore-keeps-acls",
+        kind: "safety",
+        message: `${path} is created without its ACL`,
+        explanation: "A ledger's znode holds its password, and the restore may be interrupted.",
+      });
+  };
+}
+
 /** Reads the ACLs from a restored cluster. */
 export function* checkAcls(
   { world }: StreamRun,

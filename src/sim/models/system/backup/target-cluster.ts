@@ -9,6 +9,7 @@ import { Ledgers } from "../../../../core/ledger/client/ledgers.ts";
 import { formatCluster } from "../../../../core/ledger/metadata/cluster.ts";
 import { ensureNode } from "../../../../core/ledger/metadata/ledger-ids.ts";
 import { LedgerStore } from "../../../../core/ledger/metadata/ledger-store.ts";
+import type { Acl } from "../../../../core/metadata/records.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../../../engine/scenario.ts";
 import type { Role, ServiceWorld } from "../../../engine/service.ts";
 import type { ServiceFault } from "../../../engine/service-fault.ts";
@@ -25,6 +26,7 @@ const restartDelay: Micros = 300 * millisecond;
 
 /** The empty cluster that a backup is restored into: metadata of its own, and bookies that fail like any machine. */
 export class TargetCluster {
+  readonly root: string = root;
   readonly bookies: Role = { createNode: (spec, ports) => this.bookie(spec, ports) };
   /** The latest process of each bookie that is not kept down. */
   readonly running: Map<NodeId, BookieNode> = new Map();
@@ -58,6 +60,14 @@ export class TargetCluster {
 
   connect({ process, clock }: ClusterPorts): SimMetadata {
     return new SimMetadata(this.ensemble, process, clock, sessionTimeout);
+  }
+
+  /** Calls `created` for each znode that appears from now on, with the ACL that it has at that moment. */
+  observeCreations(created: (path: string, acl: readonly Acl[]) => void): void {
+    this.ensemble.observe((path) => {
+      const znode = this.ensemble.view(path)?.znode;
+      if (znode?.czxid === this.ensemble.lastZxid) created(path, znode.acl);
+    });
   }
 
   /** Whether a restore has changed anything. */
