@@ -1,4 +1,5 @@
 import { setInterval } from "node:timers/promises";
+import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import type { CallOptions, LogClient } from "../../prod/index.ts";
 import { entryJson, entryLine, write } from "./log-output.ts";
@@ -69,21 +70,26 @@ async function reportOutages(client: LogClient, signal: AbortSignal): Promise<vo
   }
 }
 
-/** The index of the first of the newest `wanted` client entries, skipping internal entries. */
+/** The index of the first of the newest `wanted` entries that are shown; undefined if the log retains fewer. */
 async function startOfLast(
   client: LogClient,
   wanted: number,
   options: CallOptions,
   shown: Pick<TailRequest, "outcomes" | "raw">,
-): Promise<number> {
+): Promise<number | undefined> {
   let from = (await client.readIndex(options)) + 1;
-  for (let missing = wanted; missing > 0 && from > 0;) {
-    const end = from;
-    from = Math.max(0, end - missing);
-    for await (const { index } of client.tail({ ...options, ...shown, from, follow: false })) {
-      if (index >= end) break;
-      missing -= 1;
+  try {
+    for (let missing = wanted; missing > 0 && from > 0;) {
+      const end = from;
+      from = Math.max(0, end - missing);
+      for await (const { index } of client.tail({ ...options, ...shown, from, follow: false })) {
+        if (index >= end) break;
+        missing -= 1;
+      }
     }
+  } catch (error) {
+    if (error instanceof LogError && error.code === "index-below-start") return undefined;
+    throw error;
   }
   return from;
 }

@@ -71,5 +71,10 @@ describe("quorumlog log, with a program @slow", function () {
     expect((await log(["get", String(index)])).stdout).to.equal("3");
     expect((await log(trim, "y\n")).code).to.equal(0);
     expect((await log(["get", String(index)])).code).to.equal(1);
+
+    const behind = await log(["tail", "--from", String(index)]);
+    expect(behind.code).to.equal(1);
+    expect(behind.stderr).to.match(/the log begins at \d+/);
+    expect(await log(["tail", "--last", "5"])).to.include({ code: 0, stdout: "" });
   });
 });
