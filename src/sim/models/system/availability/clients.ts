@@ -170,7 +170,7 @@ export function useStreams(clients: MetadataClients, cluster: LedgerCluster): vo
   const store = new StreamStore(metadata, "/streams");
   const ports = { clock: host.clock, store, ledgers: cluster.ledgers(host, metadata) };
   const config = { ...defaultStreamConfig, ...quorums };
-  const call = <T>(name: string, start: Call<T>): Task<T> => meter.measure(`stream ${name}`, 8, wait(start));
+  const call = <T>(name: string, start: Call<T>): Task<T> => meter.measure(`stream ${name}`, 10, wait(start));
   meter.repeat(function* () {
     yield* meter.measure("stream creation", 3, store.create("s"));
     const writer = yield* call<StreamWriter>("takeover", (done) =>
@@ -178,7 +178,7 @@ export function useStreams(clients: MetadataClients, cluster: LedgerCluster): vo
     );
     const dlsn = yield* call<Dlsn>("append", (done) => writer.append(body, undefined, done));
     yield* call<void>("close", (done) => writer.close(done));
-    yield* meter.measure("stream truncation", 2, truncateStream(ports, "s", { ...dlsn, entryId: 1 }));
-    yield* meter.measure("stream deletion", 8, deleteStream(ports, "s"));
+    yield* meter.measure("stream truncation", 5, truncateStream(ports, "s", { ...dlsn, entryId: 1 }));
+    yield* meter.measure("stream deletion", 16, deleteStream(ports, "s"));
   });
 }
