@@ -405,6 +405,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "No job is first delivered before the previous job of its key is settled.",
   },
+  "queue-retention": {
+    subject: "service",
+    sentence: "Without a limit, no job expires before every group has finished it.",
+  },
   "queue-worker": {
     subject: "service",
     sentence: "A worker keeps to its concurrency, attempts, backoff and leases.",

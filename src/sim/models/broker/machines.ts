@@ -121,6 +121,7 @@ export function brokerRole({
             format < keptBacklogFormatVersion ? 0 : setup.keepsBacklogsFrom,
           ),
         expiresUnfinished: setup.expiresUnfinished,
+        isRetentionUnmonitored: setup.isRetentionUnmonitored === true,
         isOverDiskLimit,
         isBufferFull: () => fullBuffers.strikes(),
         isResetting: () => resets.strikes(),

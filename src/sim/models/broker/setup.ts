@@ -32,6 +32,8 @@ export interface Setup {
   readonly expiresUnfinished: boolean;
   /** The retention time, on Raft's clock. Without it, only a legacy master's messages expire by age. */
   readonly retentionTime?: Micros;
+  /** Leaves it to the clients to notice an unfinished message that expires. */
+  readonly isRetentionUnmonitored?: true;
   /** By how much the brokers' wall clocks are wrong, for a moment every few seconds. */
   readonly clockError: Micros;
   /** Bytes of messages that are delayed beyond the end of the run. */

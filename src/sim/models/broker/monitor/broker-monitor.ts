@@ -64,6 +64,7 @@ export interface MonitorOptions
     | "releaseBytesMax"
     | "unacknowledgedMax"
     | "expiresUnfinished"
+    | "isRetentionUnmonitored"
   > {
   readonly node: string;
   readonly forwarding: ForwardingModel;

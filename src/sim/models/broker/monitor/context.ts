@@ -24,6 +24,8 @@ export interface MonitorContext {
   readonly unacknowledgedMax: number;
   /** Whether `fileReservedTime` is set. */
   readonly expiresUnfinished: boolean;
+  /** As in `Setup`. */
+  readonly isRetentionUnmonitored: boolean;
   /** Each is called after every applied entry. */
   readonly watchers: Set<() => void>;
   /** The model's state after the entries that this broker has applied. */

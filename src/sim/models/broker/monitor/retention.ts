@@ -101,7 +101,7 @@ export class MessageRetentionModel {
     const retries = this.popped().filter(({ delivery }) => invisible.get(start)?.includes(delivery));
     this.checkKept(retries, context.logStart(), start);
     // From format 5, the queues have been trimmed already, and the model has refused any trim that loses a message.
-    if (context.state().format >= 5 && !this.isForced(start)) {
+    if (context.state().format >= 5 && !this.isForced(start) && !context.isRetentionUnmonitored) {
       const from = Math.max(context.logStart(), this.oversizedBefore);
       this.checkKept([...this.queued(), ...this.popped(-1)], from, start);
     }
@@ -128,6 +128,7 @@ export class MessageRetentionModel {
     if (state.format < 5 || lost !== undefined)
       return "the queues are trimmed before the log, in an older format";
     if (before > Math.max(this.wanted, legacyStart)) return `the messages before ${before} have not expired`;
+    if (this.context.isRetentionUnmonitored) return undefined;
     const unread = queues.find(({ topic, queue }) => {
       const { first, all } = state.queue(topic, queue);
       // A group that was deleted a moment ago may have finished it.
