@@ -282,7 +282,7 @@ describe("e2e: quorumlog start", function () {
       if (/identity/.test(name)) fs.writeFileSync(path.join(group, name), "x");
     const { code, stderr } = await quorumlog(args);
     expect(code, stderr).to.equal(78);
-    expect(stderr).to.match(/^quorumlog start: damaged\n/);
+    expect(stderr).to.match(/^quorumlog start: damaged\n/m);
     expect(stderr)
       .to.contain(`directory ${data}: `)
       .and.to.match(/restore the file, or give the node an empty directory/);

@@ -17,7 +17,7 @@ describe("e2e: brokers on a non-loopback address", function () {
     await type(`printf '%s\\n' ${lines.map((line) => `'${line}'`).join(" ")} > ${file}`);
   const broker = [
     ...["brokerClusterName=RaftCluster", "brokerName=RaftNode00", `brokerIP1=${host}`, "listenPort=30911"],
-    ...[`namesrvAddr=${host}:9876`, "storePathRootDir=/tmp/rmqstore/node00", "dLegerSelfId=n0"],
+    ...[`namesrvAddr=${host}:9876`, "storePathRootDir=rmqstore/node00", "dLegerSelfId=n0"],
     `dLegerPeers=n0-${host}:40911`,
   ];
 
