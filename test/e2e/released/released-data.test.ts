@@ -292,10 +292,14 @@ function testRelease(release: string, part: "directories" | "backups"): void {
         return found;
       };
       const written = contents.commits.map(({ stream, version, events }) => ({ stream, version, events }));
-      const [{ id, stream, version }] = contents.commits;
+      const [{ id, stream, version, events }] = contents.commits;
       const ofStream = written.filter((commit) => commit.stream === stream);
       const lastVersion = ofStream.at(-1).version;
-      expect(await client.append(stream, ["repeated"], { id, expectedVersion: 0 })).to.include({ version });
+      expect(await client.append(stream, events, { id, expectedVersion: 0 })).to.include({ version });
+      const reused = await client
+        .append(stream, ["other"], { id, expectedVersion: 0 })
+        .catch((error) => error);
+      expect(reused).to.include({ code: "id-reused" });
       expect(await collect(client.tail({ follow: false }))).to.deep.equal(written);
       expect(await collect(client.read(stream))).to.deep.equal(ofStream);
       expect(await client.append(stream, ["new"], { expectedVersion: lastVersion })).to.include({
