@@ -25,10 +25,10 @@ export const groupsOf = (release: string): Group[] =>
   groups.filter((name) => name !== "events" || hasEvents(release));
 
 /** Backs up a service to `backups/NAME`, with the build of `processes`. @returns the summary. */
-export async function backUp({ processes, namespace }: SingleServers, name: BackupName) {
+export async function backUp({ processes, namespace }: SingleServers, name: BackupName, ...more: string[]) {
   const source = name === "streams" ? ["--namespace", namespace] : ["--data", processes.path(name)];
   const target = ["--to", processes.path("backups", name), "--timeout", "60s", "--json"];
-  return JSON.parse(await processes.run("quorumlog", "backup", ...source, ...target));
+  return JSON.parse(await processes.run("quorumlog", "backup", ...source, ...target, ...more));
 }
 
 export const adminKeys = { accessKey: "operator", secretKey: "operator-secret" };

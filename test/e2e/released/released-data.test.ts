@@ -310,8 +310,9 @@ function testRelease(release: string, part: "directories" | "backups"): void {
   if (part === "directories")
     it("can be backed up incrementally, to the backups that the release took", async () => {
       unpack(fs.readFileSync(fixtureFileOf(release, "backups")), root);
+      // The tests above have stopped some of the nodes.
       for (const name of groupsOf(release))
-        expect(await backUp(servers, name), name).to.include({ generation: 2 });
+        expect(await backUp(servers, name, "--allow-stale"), name).to.include({ generation: 2 });
       const streams = await backUp(servers, "streams");
       expect(streams).to.include({ generation: 3 });
       expect(streams.copiedBytes).to.be.below(streams.bytes);
@@ -322,6 +323,7 @@ function testRelease(release: string, part: "directories" | "backups"): void {
           "backup",
           "--verify",
           servers.processes.path("backups", name),
+          "--allow-stale",
           "--json",
         );
         expect(JSON.parse(verified).generations, name).to.deep.equal(name === "streams" ? [2, 3] : [1, 2]);
