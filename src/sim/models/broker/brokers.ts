@@ -174,9 +174,14 @@ export const upgradedBrokerGroups: CreateService = (world) =>
     new RollingUpgrade(world, groupName),
   );
 
-/** Brokers whose retention time passes several times in a run. */
-export const agingBrokers: CreateService = (world) =>
-  new BrokerGroups(world, { retentionTime: worldDice(world, "retention").between(1, 3) * second });
+/**
+ * Brokers whose retention time passes several times during the faults. Afterwards it is long, because a log in which a
+ * backlog is copied every second never comes to rest.
+ */
+export const agingBrokers: CreateService = (world) => {
+  const seconds = worldDice(world, "retention").between(1, 3);
+  return new BrokerGroups(world, { retentionTime: (hasFaults) => (hasFaults ? seconds : 3_600) * second });
+};
 
 /** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
 export const brokersWithBacklog: CreateService = (world) =>

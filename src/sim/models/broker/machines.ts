@@ -166,9 +166,11 @@ export function brokerRole({
       const checkIndexFiles = accidents.watch(spec.node, history.base, replica);
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
       const compatibleWith = upgrade?.boot(spec.node);
-      const { retentionTime: ageMax } = setup;
-      const retention = ageMax && {
-        ageMax,
+      const { retentionTime } = setup;
+      const retention = retentionTime && {
+        get ageMax() {
+          return retentionTime(!isFinished());
+        },
         interval: retentionInterval,
         ...(spec.keepBytes > 0 && simulatedRetention(spec.keepBytes)),
       };

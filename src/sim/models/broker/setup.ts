@@ -31,7 +31,7 @@ export interface Setup {
   /** Whether `fileReservedTime` is set. */
   readonly expiresUnfinished: boolean;
   /** The retention time, on Raft's clock. Without it, only a legacy master's messages expire by age. */
-  readonly retentionTime?: Micros;
+  readonly retentionTime?: (hasFaults: boolean) => Micros;
   /** Leaves it to the clients to notice an unfinished message that expires. */
   readonly isRetentionUnmonitored?: true;
   /** By how much the brokers' wall clocks are wrong, for a moment every few seconds. */

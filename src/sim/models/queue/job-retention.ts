@@ -42,7 +42,7 @@ class JobRetention extends BrokerGroups {
   private finalStep: string | undefined = "the topics are created";
 
   constructor(world: ServiceWorld) {
-    super(world, { ...plainBrokers, retentionTime, isRetentionUnmonitored: true });
+    super(world, { ...plainBrokers, retentionTime: () => retentionTime, isRetentionUnmonitored: true });
     this.world = world;
     this.orders = this.workloadOf("orders", ["billing", "shipping"]);
     this.reports = this.workloadOf("reports", ["archive"]);

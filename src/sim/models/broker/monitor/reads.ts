@@ -288,7 +288,7 @@ export function expectSearch(
   if (!state.topics.has(topic)) return noTopic;
   const [{ expiries }, generation] = [state, state.generation(topic)];
   const [from, to] = [Number(beginTimestamp) || 0, Number(endTimestamp) || Number.POSITIVE_INFINITY];
-  const matches = state
+  const queued = state
     .readQueues(topic)
     .flatMap(retained)
     .filter(
@@ -296,16 +296,19 @@ export function expectSearch(
         time >= from &&
         time <= to &&
         (properties["UNIQ_KEY"] === key || (properties["KEYS"] ?? "").split(" ").includes(key)),
-    )
-    .map(({ message }) => message)
-    .sort((a, b) => b.commitLogOffset - a.commitLogOffset);
+    );
+  const matches = queued.map(({ message }) => message).sort((a, b) => b.commitLogOffset - a.commitLogOffset);
+  const hasCopies = (): boolean => queued.some(({ copy }) => copy !== undefined);
   return {
     check: (response) => {
       if (log.isIndexFailure(failures, response)) return undefined;
       if (context.state() !== state || state.expiries !== expiries || state.generation(topic) !== generation)
         return checkGenuine(context, response);
       const returned = new Set(readMessages(response.body).map(({ commitLogOffset }) => commitLogOffset));
+      // A copy counts as new, so a search that reaches a limit may prefer it to a message that was stored later.
+      const isChoiceFree = returned.size > 0 && returned.size < matches.length && hasCopies();
       const readable = matches
+        .filter(({ commitLogOffset }) => !isChoiceFree || returned.has(commitLogOffset))
         .filter(
           ({ commitLogOffset }) =>
             returned.has(commitLogOffset) || !log.hasFailedSince(failures, commitLogOffset),
