@@ -314,6 +314,7 @@ interface AppendedEvents {
 interface Application {
   readonly programName?: string;
   answerQuery?(input: unknown): unknown;
+  readonly logFormat?: number;
   isRefusalOutcome?(outcome: Uint8Array): boolean;
   readonly needsWholeLog?: boolean;
   readonly appliedIndex?: number;
@@ -324,7 +325,7 @@ interface Application {
   restorer?(): Restorer;
   readonly turnBytesMax?: number;
   readonly keptOutcomesMax?: number;
-  neededFrom?(starts: readonly number[]): number;
+  neededFrom?(starts: readonly number[], outlook: RetentionOutlook): number;
   agePosition?(): number | undefined;
   readonly derived?: DerivedFiles;
   roleChanged?(): void;
@@ -460,6 +461,7 @@ interface Command {
   readonly index: number;
   readonly term: number;
   readonly body: Uint8Array;
+  readonly isLegacy?: boolean;
 }
 
 interface CommandCodec<Command, Outcome> {
@@ -484,6 +486,11 @@ interface CommitEvent extends At {
   readonly term: number;
   readonly index: number;
   readonly leader: boolean;
+}
+
+interface CommitPosition {
+  readonly version: number;
+  readonly index: number;
 }
 
 type Competitor = (done: () => void) => void;
@@ -513,6 +520,7 @@ type CorruptionKind = "body" | "record" | "header" | "headers" | "sector" | "idl
 
 interface Coverage {
   readonly operations: number;
+  readonly faultsInjected: number;
   readonly faultsUnderLoad: number;
   readonly hasLoops: boolean;
   readonly injected: readonly string[];
@@ -718,15 +726,18 @@ declare class EventFault extends QuorumlogError<EventFaultCode> {
   readonly name = "EventFault";
   readonly actualVersion?: number;
   readonly id?: string;
+  readonly stored?: CommitPosition;
   constructor(code: EventFaultCode, message: string, details?: {
     readonly actualVersion?: number;
     readonly id?: string;
+    readonly stored?: CommitPosition;
     readonly cause?: unknown;
   });
 }
 
 type EventFaultCode =
 "conflict"
+ | "id-reused"
  | "limit-reached" | "bad-arguments"
  | "outcome-unknown"
  | "events-lost";
@@ -778,7 +789,7 @@ interface Failure {
   readonly keys?: readonly string[];
 }
 
-type FailureKind = Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle";
+type FailureKind = Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle" | "untested";
 
 type Failure_2 = NonNullable<Result["failure"]>;
 
@@ -916,6 +927,11 @@ interface Floor {
   readonly simulated: Micros;
   readonly acked: number;
   readonly faults: number;
+}
+
+interface Gap {
+  readonly name: string;
+  readonly text: string;
 }
 
 interface GapsEvent extends At {
@@ -1549,6 +1565,7 @@ interface Problem extends Omit<Failure, "kind"> {
 }
 
 declare abstract class Program<TCommand, Outcome = void> implements Application {
+  get logFormat(): number;
   abstract check(input: unknown): TCommand;
   abstract execute(command: TCommand, position: LogPosition): Outcome;
   protected map<V>(name: string): StateMap<V>;
@@ -1556,7 +1573,7 @@ declare abstract class Program<TCommand, Outcome = void> implements Application 
   whyNotAppendable(body: Uint8Array): string | undefined;
   isRefusalOutcome(outcome: Uint8Array): boolean;
   decode(outcome: Uint8Array): Outcome;
-  apply({ index, term, body }: Command): Uint8Array;
+  apply({ index, term, body, isLegacy }: Command): Uint8Array;
   snapshot(): Iterator<Uint8Array>;
   restore(chunks: Iterable<Uint8Array>): void;
 }
@@ -1574,6 +1591,7 @@ interface ProgramPlan<P extends Application> {
   readonly command: (draw: (below: number) => number) => CommandOf<P>;
   readonly wrong?: (program: P) => string | undefined;
   readonly reference?: () => ProgramReference;
+  readonly upgrades?: boolean;
 }
 
 interface ProgramPlan_2 {
@@ -1637,6 +1655,7 @@ type QueueFaultCode = "no-such-topic"
  | "outcome-unknown"
  | "timeout"
  | "cancelled"
+ | "trimmed"
  | "lease-lost" | "closed";
 
 interface QueueFull {
@@ -1789,6 +1808,11 @@ interface ReadEvent extends At {
 
 interface ReadEventsOptions extends CallOptions {
   readonly afterVersion?: number | undefined;
+  readonly after?: {
+    readonly version: number;
+    readonly index: number;
+    readonly term: number;
+  } | null | undefined;
 }
 
 declare class ReadHandle {
@@ -1936,8 +1960,7 @@ interface Restorer {
   install(): void;
 }
 
-interface Result extends Omit<Sweep, "failed"> {
-  readonly replayed: readonly string[];
+interface Result extends Summary, Pick<Sweep, "first"> {
   readonly failure: (Report & {
     readonly failed: FailedTrial;
     readonly shrunk: Shrunk;
@@ -1949,6 +1972,15 @@ interface Retention {
   readonly bytesMax?: number;
   readonly snapshotBytes?: number;
   readonly interval?: Micros;
+}
+
+interface RetentionOutlook {
+  readonly bytes: readonly number[];
+  readonly oversizedBefore: number;
+  readonly soon: {
+    readonly oldBefore: number;
+    readonly oversizedBefore: number;
+  };
 }
 
 type Retry = "now" | "later" | "never" | "unknown";
@@ -1976,6 +2008,8 @@ interface Role_2 extends FinalChecks {
 
 type Role_3 = "follower" | "pre-candidate" | "candidate" | "leader";
 
+type Rules = "strict" | "legacy";
+
 interface Run<Value = unknown> {
   readonly seed: number;
   readonly value: Value;
@@ -1984,6 +2018,7 @@ interface Run<Value = unknown> {
   readonly simulatedSeconds: number;
   readonly operations: number;
   readonly faultsUnderLoad: number;
+  readonly faultsInjected: number;
   readonly requests: number;
   readonly starts: number;
   readonly faults: Readonly<Record<string, number>>;
@@ -2017,7 +2052,7 @@ interface RunOutcome {
   readonly idle: string | undefined;
   readonly inconclusive: string | undefined;
   readonly sometimes: readonly (readonly [name: string, isReached: boolean])[];
-  readonly warnings: ReadonlyMap<string, string>;
+  readonly gaps: ReadonlyMap<string, string>;
   readonly missingPaths: readonly string[];
   readonly missingInCwd: readonly {
     readonly host: string;
@@ -2257,6 +2292,7 @@ interface SimulateOptions<Value = unknown, Data = undefined, Prepared = unknown>
   readonly alias?: Readonly<Record<string, string | URL>>;
   readonly faults?: Faults | FaultPreset;
   readonly strict?: boolean;
+  readonly accept?: readonly string[];
   readonly seed?: number;
   readonly seeds?: number;
   readonly seconds?: number;
@@ -2322,6 +2358,7 @@ declare class SnapshotMap<V> {
   set(key: string, value: V): void;
   beforeEdit(key: string, copy: (value: V) => V): void;
   delete(key: string): boolean;
+  deleteUndoably(key: string): () => void;
   keys(): IterableIterator<string>;
   entries(): IterableIterator<[string, V]>;
   snapshot(): IterableIterator<[string, V]>;
@@ -2364,7 +2401,8 @@ declare class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   get(key: string): Readonly<V> | undefined;
   set(key: string, value: V): this;
   delete(key: string): boolean;
-  begin(): void;
+  begin(rules?: Rules): void;
+  prepare(): void;
   end(outcome: "commit" | "roll-back"): void;
   keys(): IterableIterator<string>;
   values(): IterableIterator<Readonly<V>>;
@@ -2452,12 +2490,14 @@ interface StreamClientOptions extends ClusterOptions {
 
 declare class StreamFault extends QuorumlogError<StreamFaultCode> {
   readonly name = "StreamFault";
+  readonly oldest?: Dlsn;
   constructor(code: StreamFaultCode, message: string, cause?: unknown);
 }
 
 type StreamFaultCode = "no-such-stream"
  | "stream-taken"
- | "txid-too-low" | "record-too-large" | "pending-full" | "end-of-stream" | "damaged" | "bad-arguments"
+ | "txid-too-low" | "record-too-large" | "pending-full" | "end-of-stream"
+ | "records-deleted" | "damaged" | "bad-arguments"
  | "not-authorised"
  | "unavailable"
  | "outcome-unknown"
@@ -2477,10 +2517,13 @@ interface Summary<Value = unknown> {
   readonly runs: readonly Run<Value>[];
   readonly sometimes: Readonly<Record<string, number>>;
   readonly replayed: readonly string[];
+  readonly report: string;
+  readonly accepted: readonly string[];
   readonly warnings: readonly string[];
 }
 
-interface Sweep extends Omit<Summary, "replayed"> {
+interface Sweep extends Pick<Summary, "runs" | "sometimes" | "warnings"> {
+  readonly gaps: readonly Gap[];
   readonly failed: FailedTrial | undefined;
   readonly first: Trial | undefined;
 }
@@ -2498,7 +2541,7 @@ interface TailEnd {
   readonly next: number;
 }
 
-interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "copy" | "from"> {
+interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "raw" | "copy" | "from"> {
   readonly from?: number | "start" | "end" | undefined;
 }
 
@@ -2520,6 +2563,7 @@ interface TailOptions {
   } | null | undefined;
   readonly follow?: boolean;
   readonly outcomes?: boolean;
+  readonly raw?: boolean;
   readonly copy?: boolean;
   readonly timeoutMs?: number;
   readonly signal?: Signal;
