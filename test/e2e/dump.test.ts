@@ -5,7 +5,7 @@ import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 
 describe("e2e: quorumlog dump", function () {
-  this.timeout(40_000);
+  this.timeout(90_000);
   let cluster: TestCluster;
   before(async () => {
     cluster = await testCluster(3);
@@ -20,16 +20,29 @@ describe("e2e: quorumlog dump", function () {
     const placed = await client.appendBatch(texts);
     await cluster.convergedCrc(client);
     const [kept, ...lost] = cluster.nodes as readonly [Server, ...Server[]];
-    const dump = (...more: string[]): Promise<Run> => quorumlog(["dump", "--data", kept.data, ...more]);
+    const strict = (...more: string[]): Promise<Run> => quorumlog(["dump", "--data", kept.data, ...more]);
+    const dump = (...more: string[]): Promise<Run> => strict("--allow-stale", ...more);
+    const copy = `${cluster.root}/copy`;
+    const expectStale = async (why: string): Promise<void> => {
+      for (const form of [["--json"], ["--out", copy]]) {
+        const { code, stdout, stderr } = await strict("--timeout", "200ms", ...form);
+        expect([code, stdout.length, fs.existsSync(copy)], stderr).to.deep.equal([1, 0, false]);
+        expect(stderr).to.include("not-current").and.include(why).and.include("--allow-stale");
+      }
+    };
 
-    const running = await dump();
+    const running = await strict();
     expect([running.code, running.stderr]).to.deep.equal([0, ""]);
     const shown = running.stdout.toString().trim().split("\n");
     expect(shown.map((line) => line.replace(/^.* {2}/, ""))).to.deep.equal(texts);
 
     // An idle log writes a sync marker, so corruption before it is not mistaken for a torn tail.
     await sleep(1_000);
-    for (const node of cluster.nodes) await node.kill();
+    for (const node of lost) await node.kill();
+    await expectStale("could not prove");
+    await kept.kill();
+    await expectStale("it is not running");
+    expect((await dump("--out", copy)).code).to.equal(0);
     for (const node of lost) fs.rmSync(node.data, { recursive: true });
     const files = (): string[] =>
       fs

@@ -47,7 +47,7 @@ describe("e2e: members that lack retained entries", function () {
   const backUp = (node: Server, to: string, ...more: string[]) =>
     quorumlog(["backup", "--data", node.data, "--to", at(to), ...more]);
   const indexesIn = async (data: string): Promise<number[]> => {
-    const { stdout } = await quorumlog(["dump", "--data", data, "--json"]);
+    const { stdout } = await quorumlog(["dump", "--data", data, "--json", "--allow-stale"]);
     return stdout
       .toString()
       .trim()
@@ -210,6 +210,14 @@ describe("e2e: members that lack retained entries", function () {
     expect((await quorumlog(["backup", "--verify", at("later")])).stderr).to.include("not-whole");
     const verified = await quorumlog(["backup", "--verify", at("later"), "--allow-incomplete", "--json"]);
     expect(JSON.parse(verified.stdout.toString()).warnings[0]).to.include("the backup lacks entries");
+
+    for (const form of [["--json"], ["--out", at("dumped")]]) {
+      const dump = (...more: string[]) => quorumlog(["dump", "--data", node.data, ...form, ...more]);
+      const refused = await dump();
+      expect([refused.code, refused.stdout.length, fs.existsSync(at("dumped"))]).to.deep.equal([1, 0, false]);
+      expect(refused.stderr).to.include("not-whole");
+      expect(await dump("--allow-incomplete")).to.include({ code: 0 });
+    }
 
     const [{ advice }] = await problems();
     const [, command, last] = /`quorumlog (log accept-loss (\d+))`/.exec(advice);

@@ -1,31 +1,39 @@
 import { Command, Option } from "commander";
+import { BackupFault } from "../../core/backup/fault.ts";
 import { LogError } from "../../core/base/errors.ts";
+import { currencyCheck, refuseGap } from "../../prod/backup/dump-source.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { type Backup, makeBackup } from "../../prod/copy/backup.ts";
-import { readClientEntries } from "../../prod/copy/open-to-read.ts";
+import { missingEntries } from "../../prod/copy/missing-entries.ts";
+import { type ReadableLog, readClientEntries } from "../../prod/copy/open-to-read.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
-import { runCommander } from "../command/commander.ts";
+import { durationMs, runCommander } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { indexOf } from "./log-options.ts";
 import { entryJson, entryLine, exitIfOutputStalls, write } from "./log-output.ts";
 
 const closing = `
-The node may be running: the log is read as of the start of the command, and the directory is not modified. The last
-entries may never have been committed. \`quorumlog log load\` appends the output of --json to a log.
+The log is read as of the start of the command, and the directory is not modified. The last entries may never have been
+committed. \`quorumlog log load\` appends the output of --json to a log.
+
+A dump fails unless it is whole and current. Only a running node can prove that, so other directories need --allow-stale.
 
 --out creates a backup: every entry with its index, the client sessions, and the state before the first entry.
 \`quorumlog recover --from\` creates a new group from it, and \`quorumlog dump --data\` reads it.
 
-Exit codes: 0 done, 64 usage, 69 an older version of quorumlog is using the directory, 70 the disk failed or is full, 74 the
-output cannot be written, 78 there is no log, or the next record is corrupt (use --from to skip it), 130 interrupted,
-143 terminated.`;
+Exit codes: 0 done, 1 stale or incomplete, 64 usage, 69 an older version of quorumlog is using the directory, 70 the disk
+failed or is full, 74 the output cannot be written, 78 there is no log, or the next record is corrupt (use --from to
+skip it), 130 interrupted, 143 terminated.`;
 
 interface Values {
   readonly data: string;
   readonly from?: number;
   readonly out?: string;
   readonly json?: boolean;
+  readonly allowStale?: boolean;
+  readonly allowIncomplete?: boolean;
+  readonly timeout: number;
 }
 
 export function dumpProgram(): Command {
@@ -37,6 +45,13 @@ export function dumpProgram(): Command {
     .addOption(
       new Option("--out <directory>", "write a backup to this new directory instead").conflicts("from"),
     )
+    .option("--allow-stale", "accept a node that cannot prove that it has every acknowledged entry")
+    .option("--allow-incomplete", "accept a dump that starts after entries that the node lacks")
+    .addOption(
+      new Option("--timeout <time>", "how long the node may take to prove that it is current")
+        .argParser(durationMs)
+        .default(10_000, "10s"),
+    )
     .addHelpText("after", closing);
 }
 
@@ -45,7 +60,7 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
   const program = dumpProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
-  const { data, from, out, json = false } = program.opts<Values>();
+  const { data, from, out, json = false, allowStale, allowIncomplete, timeout } = program.opts<Values>();
   let interrupted: number | undefined;
   let isPrinting = false;
   onStopSignal((signal, again) => {
@@ -55,26 +70,38 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
     exitIfOutputStalls(interrupted);
   });
   try {
+    const refuseStale = await withSlowNotice(
+      () => "waiting for the node to prove that it is current",
+      () => currencyCheck(data, { allowStale, timeoutMs: timeout }),
+    );
     if (out !== undefined) {
       const backup = await withSlowNotice(
         () => `copying the log to ${out}; this may take a while`,
-        () => makeBackup(data, out),
+        () =>
+          makeBackup(data, out, (log, lost) => {
+            refuseStale(log);
+            if (!allowIncomplete) refuseGap(log, lost);
+          }),
       );
       await write(json ? `${JSON.stringify(backup)}\n` : backupLine(out, backup));
       return exitCodes.ok;
     }
-    for await (const entry of readClientEntries(data, from)) {
+    const check = async (log: ReadableLog): Promise<void> => {
+      refuseStale(log);
+      if (from === undefined && !allowIncomplete) refuseGap(log, await missingEntries(log));
+    };
+    for await (const entry of readClientEntries(data, from, check)) {
       isPrinting = true;
       await write(`${json ? entryJson(entry) : entryLine(entry)}\n`);
       if (interrupted !== undefined) break;
     }
     return interrupted ?? exitCodes.ok;
   } catch (error) {
-    if (!(error instanceof LogError)) throw error;
+    if (!(error instanceof LogError || error instanceof BackupFault)) throw error;
     process.stderr.write(
       `quorumlog dump: ${error.code}\n  ${error.message}\n${json ? errorJson(error) : ""}`,
     );
-    return exitCodeOf(error);
+    return error instanceof LogError ? exitCodeOf(error) : exitCodes.failed;
   }
 }
 

@@ -37,19 +37,29 @@ export async function judgeSource(
   { allowStale, allowRemoved }: SourcePolicy,
 ): Promise<string | undefined> {
   const { node, group } = log.identity;
-  if (answer?.kind === "current" && answer.index <= log.recovered.end.index) return undefined;
+  const unproven = whyNotCurrent(log, answer);
+  if (unproven === undefined) return undefined;
   const isRemoved = answer?.kind === "removed" || !(await isListed(log, base));
-  const said = answer?.kind === "current" ? undefined : answer;
-  const why = said?.kind === "removed" ? said.why : notListed;
-  const silence = log.isRunning ? "it does not respond, or runs an earlier version" : "it is not running";
+  const why = answer?.kind === "removed" ? answer.why : notListed;
   const doubt = isRemoved
     ? `${node} was removed from group ${group}, or has not joined it: ${why}`
-    : `${node} could not prove that it is current: ${said?.why ?? silence}`;
+    : unproven;
   if (isRemoved && !allowRemoved)
     throw new BackupFault("not-a-member", `${doubt}. Back up a member, or specify --allow-removed`);
   if (!allowStale && !isRemoved)
     throw new BackupFault("not-current", `${doubt}. Back up another node, or specify --allow-stale`);
   return doubt;
+}
+
+/**
+ * @param answer what the node said before its log was opened.
+ * @returns undefined if the log has every entry that was acknowledged before the question.
+ */
+export function whyNotCurrent(log: ReadableLog, answer: SourceProof | undefined): string | undefined {
+  if (answer?.kind === "current" && answer.index <= log.recovered.end.index) return undefined;
+  const said = answer?.kind === "current" ? undefined : answer;
+  const silence = log.isRunning ? "it does not respond, or runs an earlier version" : "it is not running";
+  return `${log.identity.node} could not prove that it is current: ${said?.why ?? silence}`;
 }
 
 /** Whether the log's last configuration includes its own node. */

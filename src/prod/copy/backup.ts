@@ -1,4 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
+import type { IndexSpan } from "../../core/storage/entry-range.ts";
 import { copyLog, logSourceOf, snapshotBefore } from "./copy-log.ts";
 import { findLog } from "./find-log.ts";
 import { refuseIncomplete } from "./missing-entries.ts";
@@ -17,12 +18,21 @@ export interface Backup {
 /**
  * Copies the log of a node, which may keep running, into a new directory. The copy is marked as a learner's,
  * so no quorum relies on entries or votes that it lacks.
+ * @param check may throw to refuse the log, before anything is written. It gets the entries that no member has.
  * @throws LogError as `openToRead`; wrong-directory if the target already has a log; disk-full.
  */
-export async function makeBackup(from: string, to: string): Promise<Backup> {
+export async function makeBackup(
+  from: string,
+  to: string,
+  check?: (log: ReadableLog, lost: IndexSpan | undefined) => void,
+): Promise<Backup> {
   if (findLog(to) !== undefined)
     throw new LogError("wrong-directory", `${to} already has a log: use a new directory for each backup`);
-  return await withIntactLog(from, (log) => copyOf(log, to));
+  return await withIntactLog(from, async (log) => {
+    const lost = await refuseIncomplete(log, await snapshotBefore(log));
+    check?.(log, lost);
+    return await copyOf(log, to);
+  });
 }
 
 /** Opens the log of a node that may be running, and repeats `copy` if the node trims it meanwhile. */
@@ -53,7 +63,6 @@ export async function withIntactLog<T>(
 async function copyOf(log: ReadableLog, to: string): Promise<Backup> {
   const { group, cluster, node, voters } = log.identity;
   const { start, end } = log.recovered;
-  await refuseIncomplete(log, await snapshotBefore(log));
   const location = locationFor(to, log.location);
   removeUnfinished(location);
   await copyLog(logSourceOf(log, end.index), {

@@ -168,15 +168,18 @@ export async function* readEntries(
 /**
  * The client entries in a node's directory.
  * @param from the first index; by default the first retained entry.
+ * @param check may throw to refuse the log, before the first entry.
  * @throws LogError as `openToRead`.
  */
 export async function* readClientEntries(
   directory: string,
   from?: number,
+  check?: (log: ReadableLog) => Promise<void>,
 ): AsyncGenerator<LogEntry, void, undefined> {
   const log = await openToRead(directory, "running");
   const { end, start } = log.recovered;
   try {
+    await check?.(log);
     for await (const entries of readEntries(log, from ?? start.index + 1, end.index))
       for (const entry of entries) if (entry.kind === "data") yield shown(entry);
   } catch (error) {
