@@ -21,9 +21,9 @@ export function decodeValues(bytes: Uint8Array): Namespaces {
     new LogError("damaged", `the file is corrupt: ${why}. Restore it, or delete it and set the values again`);
   let file: { readonly version?: unknown; readonly crc32c?: unknown; readonly configTable?: unknown };
   try {
-    file = Object(JSON.parse(new TextDecoder().decode(bytes)));
+    file = Object(JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes)));
   } catch {
-    throw corrupt("it is not JSON");
+    throw corrupt(bytes.length === 0 ? "it is empty" : "it is not JSON in UTF-8");
   }
   const entriesOf = (table: unknown): [string, unknown][] => {
     if (typeof table !== "object" || table === null || Array.isArray(table))

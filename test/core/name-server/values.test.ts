@@ -82,6 +82,16 @@ describe("the key-value pairs of a name server", () => {
     expect(["old", "a", "b"].map(start(disk).get)).to.deep.equal(["0", "1", "2"]);
   });
 
+  it("are not replaced by a misreading of a file that is not UTF-8", () => {
+    const disk = new MemoryDisk();
+    const bytes = Buffer.from('{"configTable":{"n":{"old":"größe"}}}', "latin1");
+    disk.putFile(file, bytes);
+    const { code, remark } = start(disk).put("a", "1");
+    expect(code).to.equal(responseCodes.systemError);
+    expect(remark).to.include("UTF-8");
+    expect([...disk.content(file)]).to.deep.equal([...bytes]);
+  });
+
   it("are neither served from a corrupt file nor written over it", () => {
     const disk = new MemoryDisk();
     start(disk).put("a", "1");
