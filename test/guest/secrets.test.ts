@@ -11,6 +11,9 @@ const part = (name: string, value: string): string =>
 const requests: Record<string, (password: string) => object> = {
   JSON: (password) => ({ body: JSON.stringify({ user: "ada", password }) }),
   "nested JSON": (password) => ({ body: JSON.stringify({ users: [{ password: { new: [password] } }] }) }),
+  "a list of names and values": (password) => ({
+    body: JSON.stringify([{ name: "password", value: password }]),
+  }),
   "JSON in a form": (password) => ({
     body: `${new URLSearchParams({ data: JSON.stringify({ password }) })}`,
   }),

@@ -59,7 +59,7 @@ export function secretsInBody(body: string): string[] {
       for (const [inner, item] of Object.entries(value))
         if (Array.isArray(value)) visit(item, key, isInside, depth + 1);
         // A session is a record of ordinary values, unlike `password: { old, new }`.
-        else visit(item, inner, isInside || (isSecret && !/session/i.test(key)), depth + 1);
+        else visit(item, fieldName(value, inner), isInside || (isSecret && !/session/i.test(key)), depth + 1);
   };
   const search = (text: string, depth: number): void => {
     const json = parsedJson(text);
@@ -72,6 +72,12 @@ export function secretsInBody(body: string): string[] {
   };
   search(body, 0);
   return found;
+}
+
+/** A form may be sent as a list of `{ name, value }`, as by jQuery's `serializeArray`. */
+function fieldName(object: { readonly name?: unknown; readonly key?: unknown }, key: string): string {
+  const given = object.name ?? object.key;
+  return key === "value" && typeof given === "string" ? given : key;
 }
 
 /** The credentials in the query of a URL. */
