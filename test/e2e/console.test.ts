@@ -187,6 +187,37 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     await see(".list td", "billing");
   });
 
+  for (const scheme of ["http", "https"])
+    it(`works only below its token if it holds credentials, over ${scheme}`, async () => {
+      const certs = path.join(data, "certs");
+      const https = ["--https-cert", `${certs}/n0.pem`, "--https-key", `${certs}/n0-key.pem`];
+      if (scheme === "https") expect((await quorumlog(["certs", "--out", certs])).code).to.equal(0);
+      const guarded = processes.background(
+        ["quorumlog", "console", "--port", "0", "--json", ...(scheme === "https" ? https : [])],
+        { ...ready.environment, ROCKETMQ_ACCESS_KEY: "operator", ROCKETMQ_SECRET_KEY: "secret-key" },
+      );
+      const { url } = await guarded.nextJson<{ url: string }>();
+      expect(url).to.match(new RegExp(`^${scheme}://127.0.0.1:\\d+/[\\da-f]{48}/$`));
+      const tab = await browser.newPage({ ignoreHTTPSErrors: true });
+      tab.setDefaultTimeout(120_000);
+      const strays: string[] = [];
+      tab.on("response", (one) => (one.ok() && one.url().startsWith(url)) || strays.push(one.url()));
+      tab.on("pageerror", (error) => strays.push(error.message));
+      const shows = (selector: string, hasText: string) =>
+        tab.locator(selector, { hasText }).first().waitFor();
+      await tab.goto(url);
+      await shows(".health", "Healthy");
+      await tab.locator("nav").getByRole("link", { name: "Log", exact: true }).click();
+      await shows(".tail .state", "live");
+      await tab.reload();
+      await shows(".tail .state", "live");
+      expect(strays.splice(0)).to.deep.equal([]);
+      for (const outside of ["/", "/api/live", "/main.js"])
+        expect((await tab.goto(new URL(outside, url).href)).status(), outside).to.equal(403);
+      await tab.close();
+      await guarded.stop("SIGINT");
+    });
+
   it("shows a killed leader and a lost bookie, until they are back", async () => {
     await open("");
     await see(".health", "Healthy");
