@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import type { Server } from "#bench/servers/server";
 import type { LogError } from "#core/base/errors";
+import type { TailOptions } from "#prod/client/client-options";
 import { type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog } from "./support/run.ts";
 
@@ -33,6 +34,7 @@ describe("e2e: a log whose oldest entries are deleted", function () {
     await append(20);
     await away.kill();
     const indexes = await append(400);
+    const { term } = await client.get(indexes.at(-1) ?? 0);
 
     // There is no snapshot yet. One is taken after the last entry, and is usable because every earlier entry
     // may be deleted.
@@ -53,8 +55,24 @@ describe("e2e: a log whose oldest entries are deleted", function () {
     const { firstIndex = 0 } = fault as LogError;
     expect(firstIndex).to.be.greaterThan(indexes[0] ?? 0);
 
+    const last = indexes.at(-1) ?? 0;
+    const read = (options: TailOptions) =>
+      Array.fromAsync(client.tail({ ...options, follow: false }), ({ index }) => index);
+    const checkReaders = async (expected: number[]): Promise<void> => {
+      for (const after of [last, { index: last, term }])
+        expect(await read({ after })).to.deep.equal(expected);
+      for (const after of [last - 1, { index: last - 1, term }])
+        expect(await read({ after }).catch((error: LogError) => error)).to.include({
+          code: "index-below-start",
+          firstIndex,
+        });
+    };
+    expect(firstIndex, "an internal entry was deleted last").to.be.greaterThan(last + 1);
+    await checkReaders([]);
+
     await away.start();
     const kept = await append(8);
+    await checkReaders(kept);
     await cluster.convergedCrc(client);
     for (const node of cluster.nodes) await node.stop();
     for (const { id, data } of cluster.nodes) {

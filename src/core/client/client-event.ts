@@ -62,6 +62,8 @@ export interface TailPlan {
    * must run a program. Without this field, all entries are delivered as they are stored.
    */
   readonly refused?: "marked" | "omitted" | undefined;
+  /** Whether a response that covers only internal entries is delivered too, as an empty batch. */
+  readonly reportsProgress?: boolean;
   readonly target: Target;
   readonly entriesMax: number;
   readonly bytesMax: number;

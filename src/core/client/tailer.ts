@@ -152,8 +152,8 @@ export class Tailer {
     if (response.type === "fault") {
       const error = errorOf(response);
       const { firstIndex } = error;
-      // The entry to compare is deleted, but not the next one.
-      if (tail.expectedTerm !== undefined && firstIndex === tail.next) {
+      // The entry to compare is deleted. The next request shows whether a later one is too.
+      if (tail.expectedTerm !== undefined && firstIndex !== undefined) {
         tail.expectedTerm = undefined;
         tail.inFlight = false;
         return;
@@ -285,8 +285,9 @@ function scheduleRetry(tail: TailState, link: NodeLink, notBefore: Micros): void
 }
 
 function deliver(tail: TailState, { entries, next, commitIndex }: Entries, turn: Turn): void {
+  const isProgress = tail.plan.reportsProgress === true && next > tail.next;
   tail.next = next;
-  if (entries.length === 0) return;
+  if (entries.length === 0 && !isProgress) return;
   const isFiltered = tail.plan.refused === "omitted" && entries[0]?.refused !== undefined;
   const wanted = isFiltered ? withoutRefused(entries) : entries;
   turn.out.push({ type: "entries", call: tail.call, entries: wanted, next, commitIndex });

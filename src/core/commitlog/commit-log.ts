@@ -4,6 +4,7 @@ import type { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { MembersAt } from "../raft/members.ts";
 import type { Application, Restorer } from "./application.ts";
+import { DataMarks } from "./data-marks.ts";
 import { changeOf } from "./group-entry.ts";
 import { HostedProgram } from "./hosted-program.ts";
 import type { SessionLimits } from "./limits.ts";
@@ -46,8 +47,7 @@ export class CommitLog implements StateMachine {
   private groupFormat = firstFormat;
   private groupStart: LogEnd = emptyLogEnd;
   private latestMembers: MembersAt | undefined = undefined;
-  /** No applied entry after this index has data. */
-  lastDataIndex = -1;
+  private dataMarks = new DataMarks();
 
   /** @param application the program on this log, in its initial state. */
   constructor(limits: SessionLimits, events?: CommitLogEvents, application?: Application) {
@@ -86,6 +86,16 @@ export class CommitLog implements StateMachine {
   /** The log end before the first entry. Earlier entries are never read. */
   get start(): LogEnd {
     return this.groupStart;
+  }
+
+  /** No applied entry after this index has data. */
+  get lastDataIndex(): number {
+    return this.dataMarks.lastData;
+  }
+
+  /** No entry between this index and the log's first one had data. */
+  get lastDeletedDataIndex(): number {
+    return this.dataMarks.lastDataUpTo(this.groupStart.index);
   }
 
   /** The members as of the last applied entry; undefined until the log has a configuration. */
@@ -136,7 +146,7 @@ export class CommitLog implements StateMachine {
       else {
         applyAppend(this.table, entry);
         if (entry.kind !== "data") continue;
-        this.lastDataIndex = entry.index;
+        this.dataMarks.lastData = entry.index;
         this.program?.apply(entry, this.groupFormat);
       }
     }
@@ -152,11 +162,16 @@ export class CommitLog implements StateMachine {
     const change = changeOf(entry);
     if (change === undefined) this.lastConfiguration = bodyOf(entry).slice();
     else if (change.kind === "format") this.groupFormat = Math.max(this.groupFormat, change.version);
-    else if (change.kind === "point") this.events?.snapshotMarker?.(change.at);
-    else if (change.kind === "members") this.latestMembers = { index: entry.index, members: change.members };
+    else if (change.kind === "point") {
+      this.dataMarks.mark(entry.index);
+      this.events?.snapshotMarker?.(change.at);
+    } else if (change.kind === "members")
+      this.latestMembers = { index: entry.index, members: change.members };
     // Two leaders may each have moved the start, so never move it back.
     else if (change.before.index > this.groupStart.index) this.groupStart = change.before;
-    if (change?.kind === "start") this.program?.refusals.forgetBefore(this.groupStart.index + 1);
+    if (change?.kind !== "start") return;
+    this.dataMarks.startAfter(this.groupStart.index);
+    this.program?.refusals.forgetBefore(this.groupStart.index + 1);
   }
 
   private opened(entry: Entry): void {
@@ -180,6 +195,7 @@ export class CommitLog implements StateMachine {
       start: this.groupStart,
       members: this.latestMembers,
       configuration: this.lastConfiguration,
+      dataMarks: this.dataMarks.saved,
     };
     const sessions = this.table.snapshot();
     const program = this.program?.snapshot();
@@ -227,7 +243,7 @@ export class CommitLog implements StateMachine {
   private install(state: GroupState, table: SessionTable): void {
     this.table = table;
     this.end = state.end;
-    this.lastDataIndex = state.end.index;
+    this.dataMarks = new DataMarks(state.dataMarks ?? { lastData: state.end.index, marks: [] });
     this.lastConfiguration = state.configuration;
     this.groupFormat = state.format;
     this.groupStart = state.start;

@@ -3,6 +3,7 @@ import { entryBodyBytesMax, type LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { type MembersAt, readMembers, writeMembers } from "../raft/members.ts";
 import { snapshotChunkBytesMax } from "./application.ts";
+import { readDataMarks, type SavedDataMarks, writeDataMarks } from "./data-marks.ts";
 import { readLogEnd, writeLogEnd } from "./group-entry.ts";
 import { frameItemsMax } from "./limits.ts";
 import type { SessionRecord } from "./session-table.ts";
@@ -20,6 +21,8 @@ export interface GroupState {
   readonly members: MembersAt | undefined;
   /** The last `SessionKey`, or body of a configuration entry that is not a `GroupChange`. */
   readonly configuration: Uint8Array | undefined;
+  /** Undefined in the snapshots of earlier releases. */
+  readonly dataMarks?: SavedDataMarks;
 }
 
 export interface LogSnapshot {
@@ -74,7 +77,9 @@ export function* writeSnapshot(
     yield* chunksOf(chunks, chunkKinds.outcomes, program.outcomes);
     yield* chunksOf(chunks, chunkKinds.application, program.state);
   }
-  chunks.begin(chunkKinds.end).u32(count);
+  const end = chunks.begin(chunkKinds.end).u32(count);
+  // Earlier releases ignore the rest of this chunk.
+  if (state.dataMarks !== undefined) writeDataMarks(end, state.dataMarks);
   yield chunks.end();
   return undefined;
 }
@@ -131,6 +136,8 @@ export class SnapshotReader {
     } else if (kind === chunkKinds.end) {
       this.ended = decodeFields(() => content.u32()) === sessions.length;
       if (!this.ended) throw corruptSnapshot("a snapshot's session count is wrong");
+      if (content.remaining > 0)
+        this.state &&= { ...this.state, dataMarks: decodeFields(() => readDataMarks(content)) };
     } else throw corruptSnapshot(`a snapshot has a chunk of kind ${kind}`);
   }
 

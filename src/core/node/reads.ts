@@ -57,6 +57,8 @@ export interface ReadSource {
   readonly appliedIndex: number;
   /** The start of the group's log. Earlier entries count as deleted, even if they are still on disk. */
   readonly firstIndex: number;
+  /** The entries between this one and the first were internal, so a tail may skip them. */
+  readonly lastDeletedDataIndex: number;
   /** Undefined while the node leads, or follows and stores new entries. */
   staleness(): Staleness | undefined;
   /** The number of waiting tails reached a new maximum. */
@@ -318,9 +320,12 @@ export class Reads {
   }
 
   private respond(request: TailRequest, done: Done<TailResponse>, gate: ReadGate): void {
-    if (request.from < this.source.firstIndex) return this.belowStart(request.from, done);
+    if (request.from < this.source.firstIndex) return this.respondBelowStart(request, done);
     const { from, entriesMax, bytesMax } = request;
     this.load(from, { last: from + entriesMax - 1, bytesMax }, gate, (error, entries) => {
+      // The start may have moved during the read.
+      if (error !== undefined && from < this.source.firstIndex && !this.stopped)
+        return this.respondBelowStart(request, done);
       if (error !== undefined) return done(error, undefined as never);
       const commitIndex = this.source.appliedIndex;
       const found: ReadEntry[] = [];
@@ -332,6 +337,13 @@ export class Reads {
       }
       done(undefined, { next, commitIndex, entries: found });
     });
+  }
+
+  private respondBelowStart(request: TailRequest, done: Done<TailResponse>): void {
+    const { firstIndex, lastDeletedDataIndex, appliedIndex } = this.source;
+    if (request.from <= lastDeletedDataIndex) return this.belowStart(request.from, done);
+    // The next request reads from the first entry, and is checked again.
+    done(undefined, { next: firstIndex, commitIndex: appliedIndex, entries: [] });
   }
 
   /** Everything up to `index` is applied: completes confirmed reads and waiting tails. */

@@ -480,6 +480,9 @@ export class Replica {
       get firstIndex() {
         return commitLog.start.index + 1;
       },
+      get lastDeletedDataIndex() {
+        return commitLog.lastDeletedDataIndex;
+      },
       onPeakTails: (count) => {
         const { trace } = ports;
         if (trace.detailed) trace.emit({ kind: "backlog", ...this.at, what: "tails", size: count, last: 1 });

@@ -378,7 +378,11 @@ export class LogClient {
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
     const open = (events: TailEvents): TailHandle =>
-      this.client.tail(first, { resumes: after !== undefined, afterTerm, refused }, events);
+      this.client.tail(
+        first,
+        { resumes: after !== undefined, afterTerm, refused, reportsProgress: !follow },
+        events,
+      );
     const iterator = new TailIterator(open, { signal, last, idleMsMax });
     end.addEventListener("abort", () => iterator.close());
     try {
@@ -457,9 +461,8 @@ export class LogClient {
         (error: LogError) => error,
       );
       if (fault instanceof LogError && fault.code === "index-below-start") {
-        // The retained log has no client entry. An empty result would hide the deleted ones from a caller with a position.
-        if (first === "first") return -1;
-        throw fault;
+        // The retained log has no client entry. Only a tail can tell whether a caller with a position has missed a deleted one.
+        return first === "first" ? -1 : last;
       }
       if (!(fault instanceof LogError) || fault.code !== "internal-entry") break;
       last -= 1;

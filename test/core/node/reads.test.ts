@@ -30,6 +30,7 @@ class Bench {
     this.reads = new Reads({
       clock,
       firstIndex: 0,
+      lastDeletedDataIndex: -1,
       tailsMax: 2,
       readsMax: 2,
       staleness: () => this.behind,

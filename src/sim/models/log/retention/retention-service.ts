@@ -48,6 +48,8 @@ class RetentionService implements SimService {
   private readonly model: RetentionModel;
   private readonly confirmations = new LeaderConfirmations(group);
   private readonly client: Client;
+  /** The term of each acknowledged entry. */
+  private readonly terms = new Map<number, number>();
   private draws = 0;
   private isFinished = false;
   private isLastTrimDone = false;
@@ -92,6 +94,7 @@ class RetentionService implements SimService {
   start(): void {
     this.append();
     this.tailSlowly();
+    this.resume();
     this.later(trimEveryMax, () => this.trim());
     this.later(trimEveryMax, () => this.addInvalidMember());
   }
@@ -106,8 +109,11 @@ class RetentionService implements SimService {
   }
 
   private append(): void {
-    this.client.append([new Uint8Array(this.draw(bodyBytesMax))], { timeout }, (error) => {
-      if (error === undefined) this.acked += 1;
+    this.client.append([new Uint8Array(this.draw(bodyBytesMax))], { timeout }, (error, appended) => {
+      if (error === undefined) {
+        this.acked += 1;
+        for (const index of appended.indexes) this.terms.set(index, appended.term);
+      }
       if (this.draw(4) === 0) this.read();
       this.later(appendEveryMax, () => this.append());
     });
@@ -129,6 +135,42 @@ class RetentionService implements SimService {
           this.later(this.draw(4) === 0 ? longTailPauseMax : tailPauseMax, () => tail.resume());
         },
         failed: () => this.later(appendEveryMax, () => this.tailSlowly()),
+      },
+    );
+  }
+
+  /** Resumes after the last deleted data entry, which must work, or after the one before it, which must not skip it. */
+  private resume(): void {
+    const { model } = this;
+    const again = (): void => this.later(tailPauseMax, () => this.resume());
+    const deleted = [...model.dataIndexes].filter((index) => index < model.first);
+    const after = deleted.at(-1 - this.draw(2));
+    if (after === undefined) return again();
+    const dataBefore = (end: number): number | undefined =>
+      model.dataIndexes.values().find((index) => index > after && index < end);
+    const afterTerm = this.draw(2) === 0 ? this.terms.get(after) : undefined;
+    const tail = this.client.tail(
+      after + 1,
+      { resumes: true, afterTerm, entriesMax: 8 },
+      {
+        entries: (batch, next) => {
+          const skipped = dataBefore(batch[0]?.index ?? next);
+          if (skipped !== undefined)
+            this.fail(
+              "valid-log-start",
+              `a tail after entry ${after} skips entry ${skipped} without an error`,
+            );
+          tail.close();
+          again();
+        },
+        failed: ({ firstIndex = 0, message }) => {
+          if (dataBefore(firstIndex) === undefined)
+            this.fail(
+              "valid-log-start",
+              `a tail after entry ${after} has missed nothing, but fails: ${message}`,
+            );
+          again();
+        },
       },
     );
   }

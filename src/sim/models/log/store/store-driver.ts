@@ -336,7 +336,7 @@ export class StoreDriver {
     const from = Math.max(run.model.trimmedIndex + 1, this.appliedIndex - run.between(0, 3));
     const applied = (): number => this.appliedIndex;
     const reads = new Reads({
-      ...{ clock: run.clock, tailsMax: 1, readsMax: 1, firstIndex: from },
+      ...{ clock: run.clock, tailsMax: 1, readsMax: 1, firstIndex: from, lastDeletedDataIndex: from - 1 },
       get appliedIndex() {
         return applied();
       },
