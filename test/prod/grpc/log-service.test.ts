@@ -29,6 +29,7 @@ class Followed extends EventEmitter {
     });
     const group = {
       leader: "",
+      groupConfig: {},
       tail: (request: TailRequest, done: Done<TailResponse>) => {
         this.froms.push(request.from);
         this.waiting = done;
