@@ -1,7 +1,7 @@
 import { SnapshotMap } from "../commitlog/snapshot-map.ts";
 import { deepCopy } from "./deep-copy.ts";
 import { Refusal } from "./json-outcome.ts";
-import { jsonCopy, NotJson } from "./json-value.ts";
+import { jsonCopy, NotJson, refuseOpaque } from "./json-value.ts";
 
 /**
  * How a command is executed. A log is replayed, so neither may ever change.
@@ -184,12 +184,25 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
   }
 }
 
-/** A legacy command may have stored a Set or the like. It stays intact, so that a command can replace it with JSON. */
+/** A legacy command may have stored any value. */
 function workingCopy<V>(stored: V): V {
   try {
     return jsonCopy(stored);
   } catch (error) {
     if (!(error instanceof NotJson)) throw error;
+    return legacyCopy(stored);
+  }
+}
+
+/**
+ * A Date, an instance of a class and the like become their JSON, which is what a node has that has restored a snapshot.
+ * Otherwise only that node would accept the command. A Set or the like, whose content JSON would lose, stays intact, so
+ * that a command can replace it.
+ */
+function legacyCopy<V>(stored: V): V {
+  try {
+    return JSON.parse(JSON.stringify([stored], refuseOpaque))[0];
+  } catch {
     return deepCopy(stored);
   }
 }

@@ -147,6 +147,27 @@ describe("the state of a program", () => {
     expect(restored(bank.snapshot()).notes.get("team")).to.deep.equal(["ada"]);
   });
 
+  it("converts what a command before the switch has stored, as a node that restores a snapshot does", () => {
+    class Savings {
+      balance = 100;
+      history = [Number.NaN, undefined];
+      opened = new Date(0);
+    }
+    const replayed = bankOf();
+    replayed.run(() => replayed.accounts.set("a", new Savings()), true);
+    const restarted = restored(replayed.snapshot());
+    for (const bank of [replayed, restarted]) {
+      const overdraw = (): void => {
+        bank.account("a").balance -= 500;
+        throw new Refusal("overdrawn");
+      };
+      expect(bank.run(overdraw)).to.equal("overdrawn");
+      expect(bank.account("a").balance).to.equal(100);
+      expect(bank.run(() => bank.account("a").balance++)).to.equal(undefined);
+    }
+    expect(replayed.account("a")).to.deep.equal(restarted.account("a"));
+  });
+
   it("is not changed by a command, or for an outcome, that JSON would empty", () => {
     const bank = Object.assign(bankOf("a"), { check: (input) => input });
     expect(() => bank.encode({ members: new Set() })).to.throw(
