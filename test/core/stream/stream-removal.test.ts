@@ -630,6 +630,35 @@ describe("the retention of an idle stream", () => {
     expect(kept.places.at(-1)?.segment).to.equal(3);
   });
 
+  for (const end of ["closes", "is taken over from"])
+    it(`resumes only a reader that has read everything, if the writer ${end} the last segment`, () => {
+      const kept = new Kept(forEver);
+      const { rig, places } = kept;
+      kept.write(6);
+      if (end !== "closes") kept.open(forEver);
+      rig.ask((done) => kept.writer.close(done));
+      sweepOf(kept, true);
+      rig.pass(1.5 * span);
+      expect(kept.scan()).to.deep.equal([]);
+      const read = (after: number): unknown => {
+        const dlsn = { ...places[after], slot: places[after].slot + 1 };
+        const reader = new StreamReader(rig.ports(), "s", { dlsn, resumes: true }, { follow: false });
+        return rig.run(reader.next())?.[0]?.payload[0];
+      };
+      expect(read(5)).to.equal(undefined);
+      expect(() => read(4))
+        .to.throw()
+        .with.property("code", "records-deleted");
+      kept.open(forEver);
+      kept.write(6);
+      rig.pass(15 * second);
+      expect(kept.segments()).to.deep.equal([3, 4]);
+      expect(read(5)).to.equal(6);
+      expect(() => read(4))
+        .to.throw()
+        .with.property("code", "records-deleted");
+    });
+
   for (const deleter of ["sweep", "writer"])
     it(`is not hastened in a proxy's ${deleter} by a clock jump that the metadata server shares`, () => {
       const kept = idle();
