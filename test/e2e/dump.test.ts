@@ -20,18 +20,15 @@ describe("e2e: quorumlog dump", function () {
     const placed = await client.appendBatch(texts);
     await cluster.convergedCrc(client);
     const [kept, ...lost] = cluster.nodes as readonly [Server, ...Server[]];
-    const strict = (...more: string[]): Promise<Run> => quorumlog(["dump", "--data", kept.data, ...more]);
-    const dump = (...more: string[]): Promise<Run> => strict("--allow-stale", ...more);
+    const dump = (...more: string[]): Promise<Run> => quorumlog(["dump", "--data", kept.data, ...more]);
     const copy = `${cluster.root}/copy`;
     const expectStale = async (why: string): Promise<void> => {
-      for (const form of [["--json"], ["--out", copy]]) {
-        const { code, stdout, stderr } = await strict("--timeout", "200ms", ...form);
-        expect([code, stdout.length, fs.existsSync(copy)], stderr).to.deep.equal([1, 0, false]);
-        expect(stderr).to.include("not-current").and.include(why).and.include("--allow-stale");
-      }
+      const { code, stdout, stderr } = await dump("--timeout", "200ms", "--out", copy);
+      expect([code, stdout.length, fs.existsSync(copy)], stderr).to.deep.equal([1, 0, false]);
+      expect(stderr).to.include("not-current").and.include(why).and.include("--allow-stale");
     };
 
-    const running = await strict();
+    const running = await dump();
     expect([running.code, running.stderr]).to.deep.equal([0, ""]);
     const shown = running.stdout.toString().trim().split("\n");
     expect(shown.map((line) => line.replace(/^.* {2}/, ""))).to.deep.equal(texts);
@@ -42,7 +39,7 @@ describe("e2e: quorumlog dump", function () {
     await expectStale("could not prove");
     await kept.kill();
     await expectStale("it is not running");
-    expect((await dump("--out", copy)).code).to.equal(0);
+    expect((await dump("--out", copy, "--allow-stale")).code).to.equal(0);
     for (const node of lost) fs.rmSync(node.data, { recursive: true });
     const files = (): string[] =>
       fs

@@ -14,7 +14,7 @@ interface Line {
 
 /** What `quorumlog dump --json` reads in a directory. */
 async function entriesIn(directory: string): Promise<readonly Line[]> {
-  const { code, stdout, stderr } = await quorumlog(["dump", "--data", directory, "--json", "--allow-stale"]);
+  const { code, stdout, stderr } = await quorumlog(["dump", "--data", directory, "--json"]);
   expect(code, stderr).to.equal(0);
   const lines = stdout.toString().trim().split("\n");
   return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Line);

@@ -14,13 +14,12 @@ import { indexOf } from "./log-options.ts";
 import { entryJson, entryLine, exitIfOutputStalls, write } from "./log-output.ts";
 
 const closing = `
-The log is read as of the start of the command, and the directory is not modified. The last entries may never have been
-committed. \`quorumlog log load\` appends the output of --json to a log.
-
-A dump fails unless it is whole and current. Only a running node can prove that, so other directories need --allow-stale.
+The node may be running: the log is read as of the start of the command, and the directory is not modified. The last
+entries may never have been committed. \`quorumlog log load\` appends the output of --json to a log.
 
 --out creates a backup: every entry with its index, the client sessions, and the state before the first entry.
-\`quorumlog recover --from\` creates a new group from it, and \`quorumlog dump --data\` reads it.
+\`quorumlog recover --from\` creates a new group from it, and \`quorumlog dump --data\` reads it. Only a running node can
+prove that such a backup is current, so other directories need --allow-stale.
 
 Exit codes: 0 done, 1 stale or incomplete, 64 usage, 69 an older version of quorumlog is using the directory, 70 the disk
 failed or is full, 74 the output cannot be written, 78 there is no log, or the next record is corrupt (use --from to
@@ -45,10 +44,13 @@ export function dumpProgram(): Command {
     .addOption(
       new Option("--out <directory>", "write a backup to this new directory instead").conflicts("from"),
     )
-    .option("--allow-stale", "accept a node that cannot prove that it has every acknowledged entry")
+    .option(
+      "--allow-stale",
+      "with --out: accept a node that cannot prove that it has every acknowledged entry",
+    )
     .option("--allow-incomplete", "accept a dump that starts after entries that the node lacks")
     .addOption(
-      new Option("--timeout <time>", "how long the node may take to prove that it is current")
+      new Option("--timeout <time>", "with --out: how long the node may take to prove that it is current")
         .argParser(durationMs)
         .default(10_000, "10s"),
     )
@@ -70,11 +72,11 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
     exitIfOutputStalls(interrupted);
   });
   try {
-    const refuseStale = await withSlowNotice(
-      () => "waiting for the node to prove that it is current",
-      () => currencyCheck(data, { allowStale, timeoutMs: timeout }),
-    );
     if (out !== undefined) {
+      const refuseStale = await withSlowNotice(
+        () => "waiting for the node to prove that it is current",
+        () => currencyCheck(data, { allowStale, timeoutMs: timeout }),
+      );
       const backup = await withSlowNotice(
         () => `copying the log to ${out}; this may take a while`,
         () =>
@@ -87,7 +89,6 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
       return exitCodes.ok;
     }
     const check = async (log: ReadableLog): Promise<void> => {
-      refuseStale(log);
       if (from === undefined && !allowIncomplete) refuseGap(log, await missingEntries(log));
     };
     for await (const entry of readClientEntries(data, from, check)) {
