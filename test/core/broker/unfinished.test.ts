@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
-import { second } from "#core/base/units";
+import { mebibyte, second } from "#core/base/units";
 import { defaultOperationSettings } from "#core/broker/operation-settings";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
@@ -61,6 +61,28 @@ describe("unfinished messages", () => {
     commit("TOOLS_CONSUMER", "t", 1);
     broker.send("RMQ_SYS_TRACE_TOPIC", "trace");
     expect([age(), retained(), retained("RMQ_SYS_TRACE_TOPIC")]).to.deep.equal([true, ["a"], []]);
+  });
+
+  it("stay for a group whose pops have so far found the topic empty", () => {
+    broker.ask(requests.createTopic, { topic: "t", readQueueNums: "1", writeQueueNums: "1", perm: "6" });
+    expect(pop(broker).code).to.equal(responseCodes.pullNotFound);
+    const { length } = broker;
+    pop(broker);
+    expect(broker.length, "only the first pop writes").to.equal(length);
+    sendAll("a");
+    commit("other", "t", 1);
+    broker.restart();
+    expect([age(), bodiesIn(pop(broker))]).to.deep.equal([true, ["a"]]);
+  });
+
+  it("are carried forward at the largest size, also as a dead letter", () => {
+    const [topic, group] = ["t".repeat(127), "g".repeat(120)];
+    let [bytes, sent] = [4 * mebibyte - 768, undefined];
+    for (; sent?.code !== responseCodes.success; bytes -= 32) sent = broker.send(topic, "x".repeat(bytes));
+    expect(bytes, "a larger one was refused").to.be.below(4 * mebibyte - 800);
+    expect(broker.ask(requests.sendMessageBack, { group, offset: idIn(sent), delayLevel: "-1" }).code).to.equal(0);
+    expect([age(), age(), broker.warnings]).to.deep.equal([true, true, []]);
+    expect([retained(topic).length, retained(`%DLQ%${group}`).length]).to.deep.equal([1, 1]);
   });
 
   it("include a popped message whose consumer never returns, without holding back its queue", () => {

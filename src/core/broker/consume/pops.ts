@@ -59,6 +59,8 @@ interface Turns {
   expected: number;
   /** Whether the last take went mostly to retries. The next one prefers new messages, so that retries starve none. */
   hasRetried: boolean;
+  /** Whether the empty take that gives the group its progress is in flight. */
+  isRegistering?: boolean;
 }
 
 const plannedMax = 1_024;
@@ -250,8 +252,30 @@ export class Pops {
       // A take that began meanwhile has claimed all that this plan looked for. There may be more.
       if (found >= count) return void this.wait(pending);
       // A change while the index was being read has woken no pop.
-      if (changes === countChanges()) return void unavailable();
+      if (changes !== countChanges()) continue;
+      this.register(pending, turns);
+      return void unavailable();
     }
+  }
+
+  /** Retention waits only for groups that have progress, so a first pop that finds nothing proposes an empty take. */
+  private register({ group, topic, invisibleMs }: PendingPop, turns: Turns): void {
+    const { state, log } = this.context;
+    if (turns.isRegistering || turns.claimed > 0) return;
+    if (!state.topics.has(topic) || state.readers.groupsOf(topic).has(group)) return;
+    turns.isRegistering = true;
+    const take = {
+      group,
+      topic,
+      countMax: 0,
+      now: this.now,
+      invisibleMs,
+      ...(state.format > 1 && { scans: [] }),
+    };
+    // After a refusal, the next pop tries again.
+    log.append([takeEntry(take)], () => {
+      turns.isRegistering = false;
+    });
   }
 
   private propose(

@@ -350,7 +350,16 @@ export class PopModel {
     return difference("dead letter", command, expected) ?? (() => undefined);
   }
 
+  /** The take with which a pop that finds nothing gives its group progress on the topic. */
+  private emptyTake({ scans = [] }: Take): (() => void) | string {
+    if (this.pops.size === 0 || scans.length > 0) return "no pending pop calls for an empty take";
+    if (this.context.state().subscription(this.group, this.topic) !== undefined)
+      return "an empty take is for a group that has progress already";
+    return () => undefined;
+  }
+
   private take(take: Take): ((result: AppendResult) => void) | string {
+    if (take.countMax === 0) return this.emptyTake(take);
     const [waiting] = this.surplus;
     if (waiting !== undefined)
       return `a take would count another attempt for ${waiting}, which no consumer has received`;
