@@ -294,12 +294,12 @@ export class Broker {
 
   /** Whether this leader keeps expired entries, because it cannot carry their messages forward. */
   get isRetentionHeld(): boolean {
-    return this.isServing && this.leaderWork.carrier.isHolding;
+    return this.isServing && this.leaderWork.carrier.held !== undefined;
   }
 
   /** Undefined unless this broker is the leader, whose limits apply. */
   get retention(): RetentionReport | undefined {
-    return this.isServing ? retentionReportOf(this.context, this.leaderWork.carrier.plan) : undefined;
+    return this.isServing ? retentionReportOf(this.context, this.leaderWork.carrier) : undefined;
   }
 
   /** @param topic if omitted, all topics. Only the leader's counts are current. */

@@ -268,6 +268,7 @@ const reportShape = record<ServerReport>({
           overdue: backlogs,
           endangered: backlogs,
           expired: list(record({ group: name, topic: name, messages: number, isRecent: boolean }), listedMax),
+          held: optional(record({ cause: name, remedy: name })),
         }),
       ),
       stoppedGroups: optional(list(record({ group: name, topic: name, limit: number }), listedMax)),

@@ -80,7 +80,9 @@ describe("unfinished messages", () => {
     let [bytes, sent] = [4 * mebibyte - 768, undefined];
     for (; sent?.code !== responseCodes.success; bytes -= 32) sent = broker.send(topic, "x".repeat(bytes));
     expect(bytes, "a larger one was refused").to.be.below(4 * mebibyte - 800);
-    expect(broker.ask(requests.sendMessageBack, { group, offset: idIn(sent), delayLevel: "-1" }).code).to.equal(0);
+    expect(
+      broker.ask(requests.sendMessageBack, { group, offset: idIn(sent), delayLevel: "-1" }).code,
+    ).to.equal(0);
     expect([age(), age(), broker.warnings]).to.deep.equal([true, true, []]);
     expect([retained(topic).length, retained(`%DLQ%${group}`).length]).to.deep.equal([1, 1]);
   });
@@ -180,6 +182,7 @@ describe("unfinished messages", () => {
     broker.clock.pass(second);
     expect([broker.state.format, age(), broker.broker.isRetentionHeld]).to.deep.equal([4, false, true]);
     expect(broker.warnings.join()).to.contain("runs an older version");
+    expect(broker.broker.retention.held.cause).to.contain("runs an older version");
     broker.formatMax = 8;
     broker.clock.pass(second);
     expect([age(), retained(), broker.broker.isRetentionHeld]).to.deep.equal([true, ["a"], false]);

@@ -7,8 +7,9 @@ import { brokers, nameServer } from "#bench/servers/roles";
 import { startAll } from "#bench/servers/server";
 import { freePorts } from "#bench/support/free-ports";
 import { retry } from "#bench/support/processes";
+import { compiledProgram } from "#bench/support/project";
 import { QueueClient, Refusal } from "#prod/index";
-import { quorumlog } from "../support/run.ts";
+import { quorumlog, run } from "../support/run.ts";
 
 /** The finished traffic. `TRAFFIC_MB=2000` is the full size. */
 const trafficMb = Number(process.env["TRAFFIC_MB"] ?? 240);
@@ -103,6 +104,26 @@ describe("e2e: the retention of brokers", function () {
     ]);
     expect(await queue.replay("billing")).to.equal(1);
     expect(await take("invoices", "billing", 1)).to.deep.equal([dead.id]);
+  });
+
+  it("names large backlogs, and frees their space after the commands that it prints", async () => {
+    const cluster = await startBrokers(1);
+    const { members, queue, take, passHours, problems } = cluster;
+    ({ processes } = cluster);
+    await queue.create("videos");
+    await queue.send("videos", "finished");
+    await take("videos", "encoders", 1);
+    for (let n = 0; n < 70; n++) await queue.send("videos", new Uint8Array(4_000_000));
+    await passHours(96);
+    const advice = await retry(
+      "the warning",
+      async () => (await problems()).find(({ code }) => code === "large-backlog").advice,
+      waitMs,
+    );
+    const [program, ...args] = /`(.*?)`/.exec(advice)[1].split(" ");
+    expect((await run(process.execPath, [compiledProgram("mq"), program, ...args])).code).to.equal(0);
+    await retry("the expiry", async () => expect(bytesIn(members[0].data)).to.be.below(200e6), waitMs);
+    expect(await problems()).to.deep.equal([]);
   });
 
   it("obeys fileReservedTime on a quiet broker, warns before it deletes jobs, and counts them", async () => {

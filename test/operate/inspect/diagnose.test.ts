@@ -257,6 +257,37 @@ describe("the problems of a cluster", () => {
     expect(overviewOf(snapshot).problems[0].text).to.match(/billing .* orders .* 5 unacknowledged/);
   });
 
+  describe("about retention", () => {
+    const problemsWith = (retention) => {
+      const group = groupOf(three);
+      const [first, ...others] = group.servers;
+      const facts = { nameServers: ["a:1", "b:2"], broker: { address: "c:3", retention } };
+      const servers = [{ ...first, report: { ...first.report, ...facts } }, ...others];
+      return overviewOf(snapshotOf({ groups: [{ ...group, servers }] })).problems;
+    };
+
+    it("name whole commands that discard a backlog", () => {
+      const commandsFor = (group: string, topic: string) =>
+        problemsWith({ overdue: [{ group, topic, messages: 1, bytes: 1e9 }] })[0].advice.match(/`.*?`/g);
+      expect(commandsFor("g|h", "t")).to.deep.equal([
+        "`mqadmin skipAccumulatedMessage -g 'g|h' -t t -n 'a:1;b:2'`",
+        "`mqadmin deleteSubGroup -g 'g|h' -r true -b c:3 -n 'a:1;b:2'`",
+      ]);
+      expect(commandsFor("", "t")).to.deep.equal(["`quorumlog topic delete t --name-server 'a:1;b:2'`"]);
+      expect(commandsFor("g", "%RETRY%g")).to.deep.equal([
+        "`quorumlog topic delete %RETRY%g --name-server 'a:1;b:2'`",
+      ]);
+    });
+
+    it("include a leader that cannot delete expired entries", () => {
+      const [{ code, text, advice }] = problemsWith({
+        held: { cause: "one is unreadable", remedy: "Check" },
+      });
+      expect([code, advice]).to.deep.equal(["retention-held", "Check."]);
+      expect(text).to.contain("and one is unreadable.");
+    });
+  });
+
   it("are absent exactly if every member is healthy, and critical if no majority can store entries", async () => {
     await fc.assert(
       fc.property(members, (all) => {

@@ -15,8 +15,17 @@ const retryInterval: Micros = second;
 const warningInterval: Micros = 600 * second;
 /** The longest that `isPremature` delays a copy. */
 const recopyInterval: Micros = 600 * second;
-const olderMember =
-  "a member is down, runs an older version or has compatibleWith. Start every member with this version and without that setting, or remove that member";
+
+/** Why the leader cannot copy unfinished messages, and what the operator can do. Neither is a whole sentence. */
+export interface Hold {
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+const olderMember: Hold = {
+  cause: "a member is down, runs an older version or has compatibleWith",
+  remedy: "Start every member with this version and without that setting, or remove that member",
+};
 
 /**
  * Keeps retention from deleting the messages that the group still owes. Retention asks before it deletes
@@ -26,8 +35,8 @@ const olderMember =
  * before it agrees. The state machine checks that trim, so no group can come to need an entry that is about to go.
  */
 export class Carrier {
-  /** Whether the last attempt has left expired entries in place. */
-  isHolding = false;
+  /** Set if the last attempt has failed, and left expired entries in place. */
+  held: Hold | undefined;
   readonly plan: RetentionPlan;
   private readonly context: BrokerContext;
   /** No entry before this commit log offset is needed. */
@@ -54,6 +63,7 @@ export class Carrier {
   reset(): void {
     this.plan.reset();
     this.cleared = 0;
+    this.held = undefined;
     this.search = undefined;
   }
 
@@ -70,7 +80,7 @@ export class Carrier {
     const { clock } = context;
     // The oldest part comes first: on a full disk, deleting it frees the space for the next one's copies.
     const before = plan.starts.find((start) => start > this.cleared);
-    this.isHolding &&= before !== undefined;
+    if (before === undefined) this.held = undefined;
     if (before === undefined || clock.monotonic() < this.nextAttempt) return false;
     const keepsUnfinished = !plan.isForced(before);
     if (keepsUnfinished && !this.mayKeep(before)) return false;
@@ -82,7 +92,7 @@ export class Carrier {
     if (page === undefined) {
       if (keepsUnfinished && !(yield* this.trim(search.before))) return false;
       this.cleared = search.before;
-      this.isHolding = false;
+      this.held = undefined;
       return true;
     }
     if (page.length === 0) yield* pause(clock, 0);
@@ -100,7 +110,7 @@ export class Carrier {
     // The queues still list messages that a limit has deleted.
     if (!log.isLegacy(state.expired) && state.expired < log.firstRetained) return false;
     if (this.plan.isApproved(before)) return true;
-    this.isHolding = false;
+    this.held = undefined;
     return this.plan.needsUpgrade && this.hold(olderMember);
   }
 
@@ -150,16 +160,26 @@ export class Carrier {
       // Only a message from a legacy master or an earlier version can be too large. No release could deliver it.
       if (entry.length <= entryBodyBytesMax) entries.push(entry);
       else if (search.keepsUnfinished && kind !== "delayed")
-        return this.hold(`the one at offset ${id} is too large to be copied. Let its groups finish it`);
+        return this.hold({
+          cause: `the one at offset ${id} is too large to be copied`,
+          remedy: "Let its groups finish it",
+        });
       else warn(`The waiting message at offset ${id} expires, because it is too large to be copied.`);
     }
     events?.emit({ action: "carries forward", about: batch.map(({ carried }) => aboutMessage(carried.id)) });
     if (!(yield* log.commit(entries)))
-      return this.hold("the log does not accept their copies. If a disk is full, free some space");
+      return this.hold({
+        cause: "the log does not accept their copies",
+        remedy: "If a disk is full, free some space",
+      });
     if (!search.keepsUnfinished) this.copies.bytes += entries.reduce((sum, { length }) => sum + length, 0);
     const unreadable = batch[messages.indexOf(undefined)];
     if (unreadable !== undefined)
-      return this.hold(`the one at offset ${unreadable.location} cannot be read. Check the disk`);
+      return this.hold({
+        cause: `the one at offset ${unreadable.location} cannot be read`,
+        remedy: "Check the disk",
+      });
+    this.held = undefined;
     search.defer(page.slice(batch.length));
     // A release by another leader has made the copies of delayed messages stale.
     return batch.every(
@@ -180,12 +200,14 @@ export class Carrier {
     return messageEntry(message, { carries: carried });
   }
 
-  private hold(reason: string): false {
+  private hold(held: Hold): false {
     const { clock, warn } = this.context;
-    this.isHolding = true;
+    this.held = held;
     if (clock.monotonic() < this.nextWarning) return false;
     this.nextWarning = clock.monotonic() + warningInterval;
-    warn(`Keeping expired entries, because they hold unfinished messages, and ${reason}.`);
+    warn(
+      `Keeping expired entries, because they hold unfinished messages, and ${held.cause}. ${held.remedy}.`,
+    );
     return false;
   }
 }

@@ -2,7 +2,7 @@ import { type Micros, second } from "../../base/units.ts";
 import type { BrokerContext } from "../context.ts";
 import type { Subscription } from "../state/deliveries.ts";
 import type { Backlog } from "./backlogs.ts";
-import type { RetentionPlan } from "./retention-plan.ts";
+import type { Carrier, Hold } from "./carrier.ts";
 
 /** The messages that a limit has deleted before a group had finished them. */
 export interface ExpiredMessages extends Subscription {
@@ -19,12 +19,14 @@ export interface RetentionReport {
   readonly endangered: readonly Backlog[];
   /** The latest losses. */
   readonly expired: readonly ExpiredMessages[];
+  /** Set while it cannot delete expired entries. */
+  readonly held?: Hold | undefined;
 }
 
 const expiredMax = 20;
 const recentAge: Micros = 24 * 3_600 * second;
 
-export function retentionReportOf({ state, log }: BrokerContext, plan: RetentionPlan): RetentionReport {
+export function retentionReportOf({ state, log }: BrokerContext, { plan, held }: Carrier): RetentionReport {
   const latest = [...state.expiredCounts.all()].sort((a, b) => b.at - a.at).slice(0, expiredMax);
   return {
     overdue: plan.overdue,
@@ -35,5 +37,6 @@ export function retentionReportOf({ state, log }: BrokerContext, plan: Retention
       messages: count,
       isRecent: log.ageOf(at) < recentAge,
     })),
+    held,
   };
 }

@@ -1,6 +1,8 @@
 import { mebibyte } from "../../../core/base/units.ts";
 import { deadLetterTopicOf } from "../../../core/broker/protocol/codes.ts";
 import type { Subscription } from "../../../core/broker/state/deliveries.ts";
+import { ownerOf } from "../../../core/broker/state/origins.ts";
+import { quoted } from "../../../prod/base/platform.ts";
 import type { Server } from "../snapshot.ts";
 import { note, type Problem, warning } from "./problem.ts";
 import { bytesText, called, counted } from "./wording.ts";
@@ -19,32 +21,61 @@ function described(backlog: Subscription & { readonly messages: number }, has = 
   return `${counted(messages, "message")} of ${topic}${whose}`;
 }
 
-function howToFinish(backlog: Subscription): string {
-  if (isDeadLetters(backlog)) return `Replay them with \`quorumlog topic replay ${backlog.group}\``;
+/** The commands that address the cluster of a broker, ready for a shell. */
+function commandsFor({ report }: Server) {
+  const nameServers = (report?.nameServers ?? []).join(";");
+  const line = (...words: string[]): string => `\`${words.map(quoted).join(" ")}\``;
+  const at = (flag: string): string[] => (nameServers === "" ? [] : [flag, nameServers]);
+  return {
+    topic: (...words: string[]): string => line("quorumlog", "topic", ...words, ...at("--name-server")),
+    mqadmin: (...words: string[]): string => line("mqadmin", ...words, ...at("-n")),
+  };
+}
+
+function howToFinish(backlog: Subscription, server: Server): string {
+  if (isDeadLetters(backlog)) return `Replay them with ${commandsFor(server).topic("replay", backlog.group)}`;
   return backlog.group === "" ? "Start a consumer of the topic" : "Start or add consumers of the group";
 }
 
-const howToDiscard = (backlog: Subscription): string =>
-  backlog.group === "" || isDeadLetters(backlog)
-    ? `delete them with \`quorumlog topic delete ${backlog.topic}\``
-    : `delete the group with \`mqadmin deleteSubGroup -c CLUSTER -g ${backlog.group} -r true\``;
+/**
+ * Deleting a group is not enough in general: a topic whose last group is deleted keeps all of its messages, and the
+ * group's retries and dead letters stay too.
+ */
+function howToDiscard({ group, topic }: Subscription, server: Server): string {
+  const commands = commandsFor(server);
+  if (group === "" || group === ownerOf(topic))
+    return `delete the topic, with all of its messages, with ${commands.topic("delete", topic)}`;
+  const skip = commands.mqadmin("skipAccumulatedMessage", "-g", group, "-t", topic);
+  const broker = server.report?.broker?.address ?? "";
+  const remove = commands.mqadmin("deleteSubGroup", "-g", group, "-r", "true", "-b", broker);
+  return `skip all of its waiting messages with ${skip}. If other groups have replaced it, delete it with ${remove}`;
+}
 
 /** The unfinished messages that take much space at a broker leader, or that its limits delete. */
 export function* backlogProblems(server: Server, isDiskShort: boolean): Iterable<Problem> {
-  const { overdue = [], endangered = [], expired = [] } = server.report?.broker?.retention ?? {};
+  const { overdue = [], endangered = [], expired = [], held } = server.report?.broker?.retention ?? {};
   const who = called(server);
   const limits = "fileReservedTime and retentionBytes";
+  if (held !== undefined) {
+    const text = `${who} cannot delete expired entries, because they hold unfinished messages, and ${held.cause}.`;
+    yield warning("retention-held", text, `${held.remedy}.`, server);
+  }
   for (const [at, backlog] of overdue.entries()) {
     if (backlog.bytes < largeBacklogBytes && !(isDiskShort && at === 0)) continue;
     const text = `Beyond the retention time, ${who} keeps about ${bytesText(backlog.bytes)} in ${described(backlog)}.`;
-    yield warning("large-backlog", text, `${howToFinish(backlog)}, or ${howToDiscard(backlog)}.`, server);
+    yield warning(
+      "large-backlog",
+      text,
+      `${howToFinish(backlog, server)}, or ${howToDiscard(backlog, server)}.`,
+      server,
+    );
   }
   for (const backlog of endangered) {
     const text = `A retention limit of ${who} will soon delete ${described(backlog)}.`;
     yield warning(
       "messages-expiring",
       text,
-      `${howToFinish(backlog)}, or raise or remove ${limits}.`,
+      `${howToFinish(backlog, server)}, or raise or remove ${limits}.`,
       server,
     );
   }
