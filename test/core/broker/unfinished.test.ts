@@ -101,6 +101,24 @@ describe("unfinished messages", () => {
     expect(messages.map((one) => [textOf(one), String(one.commitLogOffset)])).to.deep.equal([["popped", id]]);
   });
 
+  it("include a popped message that a size limit would end, while its queue has a newer copy", () => {
+    sendAll("a");
+    commit("slow", "t", 0);
+    pop(broker);
+    broker.clock.pass(100 * second);
+    age();
+    const ownCopy = () =>
+      broker.state.deliveries.find({ group: "g", topic: "t", queue: 0, offset: 0 }).copy.at;
+    for (let round = 0; round < 2; round++) {
+      expect(broker.expireAll("age", ownCopy())).to.equal(true);
+      broker.clock.pass(600 * second);
+      expect(broker.expireAll("size", ownCopy() + 1)).to.equal(true);
+    }
+    expect([retained(), bodiesIn(pop(broker))]).to.deep.equal([["a"], ["a"]]);
+    commit("slow", "t", 1);
+    expect(age()).to.equal(true);
+  });
+
   it("include a dead letter that only another group has read, or that its own has popped", () => {
     const [offset] = sendAll("poison");
     broker.ask(requests.sendMessageBack, { group: "g", offset, delayLevel: "-1" });
@@ -223,6 +241,20 @@ describe("unfinished messages", () => {
       });
       expect(moved.code).to.equal(responseCodes.pullOffsetMoved);
     });
+
+  it("are not reported while a size limit approaches only entries before their copies", () => {
+    sendAll("a");
+    const start = broker.length;
+    sendFinished(1, 1);
+    const beforeCopy = broker.length;
+    expect(broker.expireAll("age", start)).to.equal(true);
+    const endangeredBefore = (soon: number) => {
+      broker.neededFrom(0, "size", soon);
+      broker.clock.pass(second);
+      return broker.broker.retention.endangered.map(({ topic }) => topic);
+    };
+    expect([endangeredBefore(beforeCopy), endangeredBefore(broker.length)]).to.deep.equal([[], ["t"]]);
+  });
 
   it("stay readable in order, whichever parts of the log expire", async () => {
     const step = fc.oneof(

@@ -64,9 +64,14 @@ async function startBrokers(count: number, settings: readonly string[] = []) {
   };
   const topic = (...args: string[]) =>
     quorumlog(["topic", ...args, "--name-server", names.address, "--json"]);
+  const follow = (name: string) =>
+    processes.spawn("tail", [
+      ...[process.execPath, compiledProgram("quorumlog"), "topic", "tail", name],
+      ...["--follow", "--name-server", names.address],
+    ]);
   const problems = async () =>
     JSON.parse((await quorumlog(["status", names.address, "--json"])).stdout).problems;
-  return { processes, members, queue, take, passHours, topic, problems };
+  return { processes, members, queue, take, passHours, topic, follow, problems };
 }
 
 describe("e2e: the retention of brokers", function () {
@@ -122,17 +127,22 @@ describe("e2e: the retention of brokers", function () {
     );
     const [program, ...args] = /`(.*?)`/.exec(advice)[1].split(" ");
     expect((await run(process.execPath, [compiledProgram("mq"), program, ...args])).code).to.equal(0);
-    await retry("the expiry", async () => expect(bytesIn(members[0].data)).to.be.below(200e6), waitMs);
+    // Up to four segments remain: two in use, the next one, and one for recycling.
+    await retry("the expiry", async () => expect(bytesIn(members[0].data)).to.be.below(280e6), waitMs);
     expect(await problems()).to.deep.equal([]);
   });
 
   it("obeys fileReservedTime on a quiet broker, warns before it deletes jobs, and counts them", async () => {
     const cluster = await startBrokers(1, ["fileReservedTime=72"]);
-    const { queue, take, passHours, topic, problems } = cluster;
+    const { queue, take, passHours, topic, follow, problems } = cluster;
     ({ processes } = cluster);
     await queue.create("invoices");
     await queue.send("invoices", "finished");
     await take("invoices", "billing", 1);
+    const tail = follow("invoices");
+    const printed = () => fs.readFileSync(processes.path("tail.log"), "utf8");
+    await retry("the tail", async () => expect(printed()).to.contain("finished"), waitMs);
+    process.kill(tail.pid, "SIGSTOP");
     for (const text of ["first", "second"]) await queue.send("invoices", text);
     const reports = (code: string, text: string) =>
       retry(
@@ -150,6 +160,9 @@ describe("e2e: the retention of brokers", function () {
       "messages-expired",
       "has deleted 2 messages of invoices that the group billing had not finished",
     );
+    process.kill(tail.pid, "SIGCONT");
+    await retry("the end of the tail", async () => expect(tail.isRunning).to.equal(false), waitMs);
+    expect(printed()).to.match(/retention has deleted message \d+ of queue \d+ .* the oldest offset is \d+/);
     expect(String((await topic("tail", "invoices")).stdout)).to.equal("");
   });
 });

@@ -23,6 +23,9 @@ export interface Survey {
   readonly copyBytes: number;
 }
 
+/** Which messages count: all that were `stored` before an offset, or those that deleting the entries there would drop. */
+type Scope = "stored" | "dropped";
+
 /** Messages of a queue, as the survey saw it. */
 interface Part extends Offsets {
   readonly queue: Queue;
@@ -65,12 +68,12 @@ export class Backlogs {
     this.context = context;
   }
 
-  *survey(before: number): Task<Survey> {
+  *survey(before: number, scope: Scope = "stored"): Task<Survey> {
     const { state, clock } = this.context;
     const topics = new Map<string, TopicSurvey>();
     let visited = 0;
     for (const queue of state.queues.all()) {
-      yield* this.addQueue(topics, queue, before);
+      yield* this.addQueue(topics, queue, before, scope);
       if (++visited % pageSize(queuesPerStep) === 0) yield* pause(clock, 0);
     }
     let backlogs: readonly Backlog[] = [];
@@ -91,12 +94,18 @@ export class Backlogs {
     return { backlogs, copyBytes };
   }
 
-  private *addQueue(topics: Map<string, TopicSurvey>, queue: Queue, before: number): Task<void> {
+  private *addQueue(
+    topics: Map<string, TopicSurvey>,
+    queue: Queue,
+    before: number,
+    scope: Scope,
+  ): Task<void> {
     const { context } = this;
     const { topic, id } = queue;
     const [needed, isOld] = [neededFrom(context, queue), hasMessageBefore(queue, before)];
     const { young, parts = [] } = isOld ? yield* findExpiring(context, queue, before) : {};
-    const end = isOld ? (young?.offset ?? queue.end) : queue.first;
+    const storedEnd = isOld ? (young?.offset ?? queue.end) : queue.first;
+    const end = scope === "stored" ? storedEnd : (parts.at(-1)?.to ?? queue.first);
     const found: TopicSurvey = topics.get(topic) ?? { messagesByGroup: new Map(), needed: [], expiring: 0 };
     for (const group of waitersFor(context, topic)) {
       const open =

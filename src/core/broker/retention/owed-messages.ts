@@ -4,6 +4,7 @@ import { millisecond } from "../../base/units.ts";
 import type { BrokerContext } from "../context.ts";
 import { isIncomplete, type Located } from "../index/message-index.ts";
 import type { Scheduled } from "../index/run-builder.ts";
+import { rangeFrom } from "../state/copied-ranges.ts";
 import type { ScheduleKey } from "../state/delayed-messages.ts";
 import type { Receipt } from "../state/deliveries.ts";
 import type { Carried } from "../state/entries.ts";
@@ -151,8 +152,11 @@ export class OwedMessages {
     if (delivery === undefined) return [];
     const { until, copy } = delivery;
     const hasLapsed = !this.keepsUnfinished && until * millisecond <= clock.wall();
-    if (hasLapsed && (copy?.lapsedAt === until || state.format < 3)) return [];
     const queue = state.queue(topic, message.queue);
+    // A delivery ends only once its message has left the queue. Until then, pops read it from the delivery's copy.
+    const range = rangeFrom(queue.copies, offset);
+    const staysQueued = range !== undefined && range.first <= offset && range.at >= this.before;
+    if (hasLapsed && !staysQueued && (copy?.lapsedAt === until || state.format < 3)) return [];
     const mayBeOld = copy === undefined && retains(queue, offset) && hasMessageBefore(queue, this.before);
     const entry = mayBeOld ? yield* this.entryAt(queue, offset) : undefined;
     const id = entry?.commitLogOffset ?? copy?.id;

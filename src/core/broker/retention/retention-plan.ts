@@ -112,7 +112,8 @@ export class RetentionPlan {
   private *survey(): Task<void> {
     try {
       const { soon } = this.limit;
-      this.endangered = soon > this.context.state.expired ? (yield* this.backlogs.survey(soon)).backlogs : [];
+      this.endangered =
+        soon > this.context.state.expired ? (yield* this.backlogs.survey(soon, "dropped")).backlogs : [];
       if (!this.context.operation.expiresUnfinished) yield* this.decide();
     } catch (error) {
       // The index reports its own gaps, and retention asks again.
