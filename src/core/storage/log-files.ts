@@ -27,7 +27,7 @@ const overdueChunksMax = 32;
 const overdueBytesMax = 8 * 1_024 * 1_024;
 /**
  * How many trimmed segments are kept for recycling: one, or this fraction of a long log, which is how much is
- * trimmed at a time.
+ * trimmed at a time. A log that has shrunk to one segment is quiet, and keeps none.
  */
 const recycledSegmentsMin = 1;
 const recycledSegmentsFraction = 1 / 8;
@@ -291,10 +291,12 @@ export class LogFiles {
     const trimmed = [...this.segments.values()].filter(
       ({ number }) => number < this.start.filePosition.segment,
     );
-    const recycledMax = Math.max(
-      recycledSegmentsMin,
-      (this.segments.size - trimmed.length) * recycledSegmentsFraction,
-    );
+    const remaining = this.segments.size - trimmed.length;
+    const recycledMax =
+      remaining > 1 ? Math.max(recycledSegmentsMin, remaining * recycledSegmentsFraction) : 0;
+    // The log may have been longer at an earlier trim.
+    for (const number of this.recycled.splice(Math.ceil(recycledMax)))
+      yield* wait<void>((done) => this.disk.remove(this.path(number), done));
     for (const segment of trimmed.sort((a, b) => a.number - b.number)) {
       this.segments.delete(segment.number);
       this.segmentStarts.delete(segment.number);
