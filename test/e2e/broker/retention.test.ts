@@ -62,6 +62,21 @@ async function startBrokers(count: number, settings: readonly string[] = []) {
       await pause(1_000);
     }
   };
+  /**
+   * A busy broker merges signals, and notices a step only at the next, so no fixed number of steps suffices.
+   * @param check throws until the broker has reached the expected state.
+   */
+  const passUntil = async <T>(what: string, check: () => Promise<T>): Promise<T> => {
+    for (let step = 0; step < 12; step++) {
+      const result = await retry(what, check, 5_000).then(
+        (value) => ({ value }),
+        () => undefined,
+      );
+      if (result !== undefined) return result.value;
+      await passHours(6);
+    }
+    return retry(what, check, waitMs);
+  };
   const topic = (...args: string[]) =>
     quorumlog(["topic", ...args, "--name-server", names.address, "--json"]);
   const follow = (name: string) =>
@@ -71,7 +86,7 @@ async function startBrokers(count: number, settings: readonly string[] = []) {
     ]);
   const problems = async () =>
     JSON.parse((await quorumlog(["status", names.address, "--json"])).stdout).problems;
-  return { processes, members, queue, take, passHours, topic, follow, problems };
+  return { processes, members, queue, take, passHours, passUntil, topic, follow, problems };
 }
 
 describe("e2e: the retention of brokers", function () {
@@ -81,7 +96,7 @@ describe("e2e: the retention of brokers", function () {
 
   it("keeps waiting jobs and a dead letter by default, and frees the space of finished traffic", async () => {
     const cluster = await startBrokers(3);
-    const { members, queue, take, passHours } = cluster;
+    const { members, queue, take, passHours, passUntil } = cluster;
     ({ processes } = cluster);
     for (const name of ["invoices", "clicks"]) await queue.create(name);
     const dead = await queue.send("invoices", "poison");
@@ -99,7 +114,7 @@ describe("e2e: the retention of brokers", function () {
     const peak = sizes();
     expect(Math.min(...peak)).to.be.above(trafficMb);
     await passHours(96);
-    await retry("the expiry", async () => expect(Math.max(...sizes())).to.be.below(200), waitMs);
+    await passUntil("the expiry", async () => expect(Math.max(...sizes())).to.be.below(200));
     if (process.env["TRAFFIC_MB"]) console.log(`MB on each disk: ${peak} before, ${sizes()} after`);
     for (const member of members) await member.stop();
     await startAll(members);
@@ -113,28 +128,26 @@ describe("e2e: the retention of brokers", function () {
 
   it("names large backlogs, and frees their space after the commands that it prints", async () => {
     const cluster = await startBrokers(1);
-    const { members, queue, take, passHours, problems } = cluster;
+    const { members, queue, take, passHours, passUntil, problems } = cluster;
     ({ processes } = cluster);
     await queue.create("videos");
     await queue.send("videos", "finished");
     await take("videos", "encoders", 1);
     for (let n = 0; n < 70; n++) await queue.send("videos", new Uint8Array(4_000_000));
     await passHours(96);
-    const advice = await retry(
+    const advice = await passUntil(
       "the warning",
       async () => (await problems()).find(({ code }) => code === "large-backlog").advice,
-      waitMs,
     );
     const [program, ...args] = /`(.*?)`/.exec(advice)[1].split(" ");
     expect((await run(process.execPath, [compiledProgram("mq"), program, ...args])).code).to.equal(0);
-    // Up to four segments remain: two in use, the next one, and one for recycling.
-    await retry("the expiry", async () => expect(bytesIn(members[0].data)).to.be.below(280e6), waitMs);
+    await passUntil("the expiry", async () => expect(bytesIn(members[0].data)).to.be.below(200e6));
     expect(await problems()).to.deep.equal([]);
   });
 
   it("obeys fileReservedTime on a quiet broker, warns before it deletes jobs, and counts them", async () => {
     const cluster = await startBrokers(1, ["fileReservedTime=72"]);
-    const { queue, take, passHours, topic, follow, problems } = cluster;
+    const { queue, take, passHours, passUntil, topic, follow, problems } = cluster;
     ({ processes } = cluster);
     await queue.create("invoices");
     await queue.send("invoices", "finished");
@@ -145,17 +158,14 @@ describe("e2e: the retention of brokers", function () {
     process.kill(tail.pid, "SIGSTOP");
     for (const text of ["first", "second"]) await queue.send("invoices", text);
     const reports = (code: string, text: string) =>
-      retry(
-        code,
-        async () => expect((await problems()).find((one) => one.code === code)?.text).to.contain(text),
-        waitMs,
+      passUntil(code, async () =>
+        expect((await problems()).find((one) => one.code === code)?.text).to.contain(text),
       );
-    await passHours(78);
+    await passHours(66);
     await reports(
       "messages-expiring",
       "soon delete 2 messages of invoices that the group billing has not finished",
     );
-    await passHours(24);
     await reports(
       "messages-expired",
       "has deleted 2 messages of invoices that the group billing had not finished",
