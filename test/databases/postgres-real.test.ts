@@ -9,6 +9,9 @@ import { isFull } from "../simulate/support/scale.js";
 import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 
+/** The comparisons call routines on purpose, and look for no race in them. */
+const accept = ["add()", "limited()", "a DO block"];
+
 describe("a simulated PostgreSQL beside a real one @slow", function () {
   this.timeout(180_000);
   const { run } = withPostgres();
@@ -44,7 +47,7 @@ describe("a simulated PostgreSQL beside a real one @slow", function () {
     it(name, async () => {
       expect(await onRealServer(name), "real").to.deep.equal(expected);
       const checkDeterminism = isFull || /every kind|between two/.test(name);
-      const { runs } = await run({ client: program("comparisons.js"), data: name, checkDeterminism });
+      const { runs } = await run({ client: program("comparisons.js"), data: name, checkDeterminism, accept });
       expect(runs[0].value, "simulated").to.deep.equal(expected);
     });
   }

@@ -3,6 +3,9 @@ import { behaviours } from "../simulate/postgres/behaviours.js";
 import { program, withPostgres } from "../simulate/support/postgres.ts";
 import { isFull } from "../simulate/support/scale.js";
 
+/** Some behaviours use a DO block or a second database on purpose. */
+const accept = ["a DO block", "db database"];
+
 describe("PostgreSQL in a simulation @slow", function () {
   this.timeout(180_000);
   const { run } = withPostgres();
@@ -10,7 +13,7 @@ describe("PostgreSQL in a simulation @slow", function () {
   for (const name of Object.keys(behaviours)) {
     const checkDeterminism = isFull || /random|lists|first waiter/.test(name);
     it(name, () =>
-      run({ client: program("behaviours.js"), data: name, checkDeterminism, timeoutSeconds: 300 }),
+      run({ client: program("behaviours.js"), data: name, checkDeterminism, timeoutSeconds: 300, accept }),
     );
   }
 
