@@ -214,7 +214,7 @@ class ClusterUpgrade {
       () => "it started",
       (error: Error) => error.message,
     );
-    if (!/exited with 78.*format version 7/s.test(result))
+    if (!new RegExp(`exited with 78.*format version ${keptBacklogFormatVersion}`, "s").test(result))
       this.outcome.problems.push(`the old release did not refuse a finalized directory: ${result}`);
   }
 }
