@@ -306,7 +306,11 @@ export function expectSearch(
         return checkGenuine(context, response);
       const returned = new Set(readMessages(response.body).map(({ commitLogOffset }) => commitLogOffset));
       // A copy counts as new, so a search that reaches a limit may prefer it to a message that was stored later.
-      const isChoiceFree = returned.size > 0 && returned.size < matches.length && hasCopies();
+      const fitting = Math.min(
+        bounded(maxNum, 32, 64),
+        countThatFits(matches, history.capacity.responseBytesMax),
+      );
+      const isChoiceFree = returned.size > 0 && fitting < matches.length && hasCopies();
       const readable = matches
         .filter(({ commitLogOffset }) => !isChoiceFree || returned.has(commitLogOffset))
         .filter(
