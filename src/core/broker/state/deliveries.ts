@@ -61,7 +61,7 @@ interface TakeLimits {
 type FirstOf = (queue: number, topic: string) => number;
 
 const keyOf = ({ queue, offset }: Place): string => `${queue}:${offset}`;
-const subscriptionKey = ({ group, topic }: Subscription): string => `${group}@${topic}`;
+export const subscriptionKey = ({ group, topic }: Subscription): string => `${group}@${topic}`;
 
 function saveProgress({ next, listed }: Progress): SavedProgress {
   const open = [...listed.values()];

@@ -1,4 +1,4 @@
-import type { Subscription } from "./deliveries.ts";
+import { type Subscription, subscriptionKey } from "./deliveries.ts";
 import type { StateTables, Table } from "./state-tables.ts";
 
 export interface ExpiredCount extends Subscription {
@@ -6,8 +6,6 @@ export interface ExpiredCount extends Subscription {
   /** The commit log offset of the entry that last raised the count. */
   readonly at: number;
 }
-
-const keyOf = ({ group, topic }: Subscription): string => `${group}@${topic}`;
 
 /** Counts the messages that a retention limit has deleted before a group had finished them. Empty before format 5. */
 export class ExpiredCounts {
@@ -19,7 +17,7 @@ export class ExpiredCounts {
   }
 
   of(subscription: Subscription): number {
-    return this.counts.get(keyOf(subscription))?.count ?? 0;
+    return this.counts.get(subscriptionKey(subscription))?.count ?? 0;
   }
 
   all(): Iterable<ExpiredCount> {
@@ -29,10 +27,15 @@ export class ExpiredCounts {
   add({ group, topic, count, at }: ExpiredCount): void {
     const subscription = { group, topic };
     if (count > 0)
-      this.counts.set(keyOf(subscription), { group, topic, count: this.of(subscription) + count, at });
+      this.counts.set(subscriptionKey(subscription), {
+        group,
+        topic,
+        count: this.of(subscription) + count,
+        at,
+      });
   }
 
   forget(subscription: Subscription): void {
-    this.counts.delete(keyOf(subscription));
+    this.counts.delete(subscriptionKey(subscription));
   }
 }
