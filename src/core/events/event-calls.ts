@@ -252,7 +252,7 @@ export class StreamReader {
     if (this.unverified !== undefined) yield* this.verify(log, this.unverified);
     if (this.listed.length === 0 && afterVersion < (this.lastVersion ?? Number.POSITIVE_INFINITY)) {
       const { commits, end } = yield* wait(log.query({ stream, afterVersion }));
-      // An empty result would tell the caller that it is up to date, and hide the events up to its version.
+      // An empty result would imply that the caller is up to date, and hide the events up to its version.
       if (end < afterVersion) throw lostVersion(stream, afterVersion, `it ends at version ${end}`);
       const lastVersion = this.lastVersion ?? end;
       this.lastVersion = lastVersion;

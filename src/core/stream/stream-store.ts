@@ -535,7 +535,7 @@ export class StreamStore {
   }
 
   /**
-   * The last record of the latest segment that `forget` has deleted. It tells a reader that resumes there that it has
+   * The last record of the latest segment that `forget` has deleted. It proves that a reader that resumes there has
    * missed nothing. Earlier releases and DistributedLog do not record it.
    */
   *lastForgotten(stream: string): Task<Dlsn | undefined> {

@@ -461,7 +461,7 @@ export class LogClient {
         (error: LogError) => error,
       );
       if (fault instanceof LogError && fault.code === "index-below-start") {
-        // The retained log has no client entry. Only a tail can tell whether a caller with a position has missed a deleted one.
+        // The retained log has no client entry. Only a tail can determine whether a caller with a position has missed a deleted one.
         return first === "first" ? -1 : last;
       }
       if (!(fault instanceof LogError) || fault.code !== "internal-entry") break;
