@@ -1,10 +1,10 @@
-import { UsageError } from "#prod/base/usage-error";
+import { otherBuild } from "#harness/other-build";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { coldSystemOf, systemNames, systemOf } from "./append/systems.ts";
 import { command, inSession, type Options, printReport } from "./compare/command.ts";
 import type { System } from "./compare/system.ts";
 import { natsUsage } from "./peers/nats.ts";
 import { quorumlogOf, quorumlogWithRetention, quorumlogWithTls } from "./peers/quorumlog.ts";
-import { otherBuild } from "./support/other-build.ts";
 
 const usage = `Measures appends to three local nodes, alternating with NATS JetStream (synced and as shipped), plain Node.js sockets
 and files (the floor for one append of 1 KiB), etcd and DLedger if they are installed.

@@ -1,12 +1,12 @@
 import * as os from "node:os";
-import { UsageError } from "#prod/base/usage-error";
+import { freePort } from "#harness/free-ports";
+import { cpuSecondsOf, memoryOf } from "#harness/process-stats";
+import { Processes } from "#harness/servers/processes";
+import { logNode, peerList } from "#harness/servers/roles";
+import { table } from "#harness/table";
 import { EventClient } from "#prod/index";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { Options } from "./compare/command.ts";
-import { Processes } from "./servers/processes.ts";
-import { logNode, peerList } from "./servers/roles.ts";
-import { freePort } from "./support/free-ports.ts";
-import { cpuSecondsOf, memoryOf } from "./support/process-stats.ts";
-import { table } from "./support/table.ts";
 
 const usage = `Usage: npm run bench -- events [options]
 

@@ -1,4 +1,4 @@
-import { UsageError } from "#prod/base/usage-error";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { command, inSession, printReport } from "./compare/command.ts";
 import { ensemblesOf, zookeeperUsage } from "./metadata/ensembles.ts";
 import { operationNames } from "./metadata/operations.ts";

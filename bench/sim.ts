@@ -1,4 +1,4 @@
-import { ProgressLine } from "#prod/base/progress-line";
+import { ProgressLine } from "#prod/platform/process/progress-line";
 import { type AsyncMeasurement, countProcessorTime, type Row } from "./sim/measurement.ts";
 import { memory } from "./sim/memory.ts";
 import { parseOptions, type SimBenchOptions, usage } from "./sim/options.ts";

@@ -1,10 +1,10 @@
 import * as os from "node:os";
 import { parseArgs } from "node:util";
+import { median, round } from "#harness/figures";
+import { table } from "#harness/table";
 import { findPostgres } from "#simulate/databases/postgres-installation";
 import { realRate, restartMs, simulatedRate, tutorialSeconds } from "./simulate/measurements.ts";
 import { transfersBugSeconds, transfersSeedCost } from "./simulate/transfers.ts";
-import { median, round } from "./support/figures.ts";
-import { table } from "./support/table.ts";
 
 const exitUsage = 64;
 const usage = `Usage: npm run bench -- simulate [--rounds N] [--short] [--json]

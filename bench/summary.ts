@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { UsageError } from "#prod/base/usage-error";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { command, inSession, printReport } from "./compare/command.ts";
 import type { Report } from "./compare/session.ts";
 import { zookeeperUsage } from "./metadata/ensembles.ts";

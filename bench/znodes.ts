@@ -4,6 +4,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { mebibyte } from "#core/base/units";
+import { cpuSecondsOf, memoryOf } from "#harness/process-stats";
+import { retry } from "#harness/processes";
+import { table } from "#harness/table";
 import { createsPerMulti, LargeTree } from "./metadata/large-tree.ts";
 import {
   apacheRelease,
@@ -14,9 +17,6 @@ import {
   startSystem,
 } from "./metadata/systems.ts";
 import type { ProbeReport } from "./metadata/turn-probe.ts";
-import { cpuSecondsOf, memoryOf } from "./support/process-stats.ts";
-import { retry } from "./support/processes.ts";
-import { table } from "./support/table.ts";
 
 const usage = `Usage: npm run bench -- znodes [options]
 

@@ -1,10 +1,10 @@
-// Assembles src/prod/ports/crc.wat into crc-module.ts. The bytes are in a module because a bundler does not copy data
+// Assembles src/prod/platform/ports/crc.wat into crc-module.ts. The bytes are in a module because a bundler does not copy data
 // files. With --check it only compares.
 import * as fs from "node:fs";
 import loadWabt from "wabt";
 
-const source = new URL("../src/prod/ports/crc.wat", import.meta.url);
-const target = new URL("../src/prod/ports/crc-module.ts", import.meta.url);
+const source = new URL("../src/prod/platform/ports/crc.wat", import.meta.url);
+const target = new URL("../src/prod/platform/ports/crc-module.ts", import.meta.url);
 
 const parsed = (await loadWabt()).parseWat("crc.wat", fs.readFileSync(source, "utf8"));
 parsed.validate();

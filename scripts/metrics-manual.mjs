@@ -1,6 +1,6 @@
-// Writes the tables of docs/METRICS.md from the built src/prod/metrics/metric-table.ts. With --check it only compares.
+// Writes the tables of docs/METRICS.md from the built src/prod/runtime/metrics/metric-table.ts. With --check it only compares.
 import * as fs from "node:fs";
-import { metricSections } from "../dist/prod/metrics/metric-table.js";
+import { metricSections } from "../dist/prod/runtime/metrics/metric-table.js";
 
 const file = new URL("../docs/METRICS.md", import.meta.url);
 const header = "| metric | meaning |\n|---|---|\n";

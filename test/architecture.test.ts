@@ -62,7 +62,11 @@ const rules: readonly Rule[] = [
       { path: "src/prod/a.ts", bad: 'import "../sim/b.ts";', good: 'import "node:fs"; import "pino";' },
       { path: "src/cli/a.ts", bad: 'import "../../scenarios/b.ts";', good: 'import "#scenarios/b";' },
       { path: "src/cli/a.ts", bad: 'import "#core/base/b";', good: 'import "../core/base/b.ts";' },
-      { path: "src/prod/tls/a.ts", bad: 'import "../client/b.ts";', good: 'import "../base/b.ts";' },
+      {
+        path: "src/prod/platform/tls/a.ts",
+        bad: 'import "../../clients/log/b.ts";',
+        good: 'import "../process/b.ts";',
+      },
       { path: "src/simulate/a.ts", bad: 'import "../cli/b.ts";', good: 'import "../explain/b.ts";' },
       { path: "scenarios/a.ts", bad: 'import "#prod/b";', good: 'import "#sim/b"; import "#core/base/b";' },
       { path: "scenarios/a.ts", bad: 'import "../src/core/base/b.ts";' },

@@ -19,7 +19,7 @@ const commands: { readonly [entry: string]: readonly string[] } = {
 /** The modules that `quorumlog serve ROLE` imports on demand, and the code that only some servers may load. */
 const servers: { readonly [role: string]: { entries: readonly string[]; parts: readonly Part[] } } = {
   log: {
-    entries: ["src/cli/start/start.ts", "src/prod/log/config.ts", "src/prod/log/run-node.ts"],
+    entries: ["src/cli/start/start.ts", "src/prod/servers/log/config.ts", "src/prod/servers/log/run-node.ts"],
     parts: ["log node", "Raft node", "store", "gRPC", "protobuf"],
   },
   metadata: {
@@ -37,13 +37,13 @@ const servers: { readonly [role: string]: { entries: readonly string[]; parts: r
 };
 
 const parts = {
-  "log node": /^src\/prod\/log\/server\.ts/,
+  "log node": /^src\/prod\/servers\/log\/server\.ts/,
   "metadata server": /^src\/core\/metadata\/tree\//,
   bookie: /^src\/core\/ledger\/bookie\//,
   "write proxy": /^src\/core\/stream\/(?!namespace-uri\.ts)/,
   broker: /^src\/core\/broker\/(index|retention)\//,
   "name server": /^src\/core\/name-server\//,
-  "broker proxy": /^src\/prod\/broker\/proxy\/grpc-/,
+  "broker proxy": /^src\/prod\/servers\/broker\/proxy\/grpc-/,
   "Raft node": /^src\/core\/raft\/(?!config\.ts)/,
   store: /^src\/core\/storage\/recovery\//,
   gRPC: /^package:@grpc\//,
@@ -52,7 +52,7 @@ const parts = {
   simulator: /^(src\/(sim|simulate|explain|cli\/sim)|scenarios|tools)\//,
   console: /^src\/operate\//,
   "all of prom-client": /^package:prom-client$/,
-  // See src/prod/base/http-server.ts.
+  // See src/prod/platform/process/http-server.ts.
   "an import of node:http": /^package:node:http$/,
 };
 type Part = keyof typeof parts;

@@ -4,7 +4,7 @@ import { ByteWriter } from "#core/base/bytes";
 import { requests } from "#core/broker/protocol/codes";
 import { remotingProtocol } from "#core/broker/protocol/remoting";
 import { WireReader } from "#core/wire/wire-reader";
-import { splitAddress } from "#prod/base/address";
+import { splitAddress } from "#prod/platform/process/address";
 
 /** Request ids have ten digits, so that they can be written into a prepared frame. */
 const firstId = 1_000_000_000;

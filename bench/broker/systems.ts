@@ -1,12 +1,12 @@
+import { missingJava } from "#harness/java";
+import { ownVersion } from "#harness/project";
+import { startBrokerGroup } from "#harness/servers/broker-group";
+import { Processes } from "#harness/servers/processes";
+import { leaderFirst } from "#harness/servers/server";
 import { drive } from "../compare/drive.ts";
 import type { Load, System, Turn } from "../compare/system.ts";
 import { quorumlog } from "../peers/quorumlog.ts";
 import { ApacheRocketMq, benchTopic } from "../peers/rocketmq.ts";
-import { startBrokerGroup } from "../servers/broker-group.ts";
-import { Processes } from "../servers/processes.ts";
-import { leaderFirst } from "../servers/server.ts";
-import { missingJava } from "../support/java.ts";
-import { ownVersion } from "../support/project.ts";
 import { LightClient, type Prepared, prepareSend, queueCount } from "./light-client.ts";
 
 interface Brokers {

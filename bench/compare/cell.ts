@@ -1,4 +1,4 @@
-import { median, quantile, round, sum } from "../support/figures.ts";
+import { median, quantile, round, sum } from "#harness/figures";
 import type { Figures, Load, Turn } from "./system.ts";
 import type { WarmUp } from "./warm-up.ts";
 

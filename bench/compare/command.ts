@@ -2,8 +2,8 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { parseArgs } from "node:util";
-import { ProgressLine } from "#prod/base/progress-line";
-import { UsageError } from "#prod/base/usage-error";
+import { ProgressLine } from "#prod/platform/process/progress-line";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { formatReport } from "./report.ts";
 import { type Method, type Report, Session } from "./session.ts";
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { cpuSecondsOf } from "../support/process-stats.ts";
+import { cpuSecondsOf } from "#harness/process-stats";
 import type { Load, Turn } from "./system.ts";
 
 /** A system for which this process generates the load. */

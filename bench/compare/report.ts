@@ -1,5 +1,5 @@
-import { median } from "../support/figures.ts";
-import { table } from "../support/table.ts";
+import { median } from "#harness/figures";
+import { table } from "#harness/table";
 import { type Cell, isSameLoad } from "./cell.ts";
 import type { Report } from "./session.ts";
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { sum } from "../support/figures.ts";
+import { sum } from "#harness/figures";
 import { operationsOf } from "./cell.ts";
 import type { System, Turn } from "./system.ts";
 

@@ -1,14 +1,14 @@
-import { LedgerClient } from "#prod/ledger/ledger-client";
-import type { LedgerEntry } from "#prod/ledger/ledger-options";
-import type { ReadHandle } from "#prod/ledger/read-handle";
+import { missingJava } from "#harness/java";
+import { memoryOf } from "#harness/process-stats";
+import { ownVersion } from "#harness/project";
+import { Processes } from "#harness/servers/processes";
+import { startDlogLocal } from "#harness/servers/stream-cluster";
+import { LedgerClient } from "#prod/clients/ledgers/ledger-client";
+import type { LedgerEntry } from "#prod/clients/ledgers/ledger-options";
+import type { ReadHandle } from "#prod/clients/ledgers/read-handle";
 import { drive } from "../compare/drive.ts";
 import type { Figures, Running, System } from "../compare/system.ts";
 import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
-import { Processes } from "../servers/processes.ts";
-import { startDlogLocal } from "../servers/stream-cluster.ts";
-import { missingJava } from "../support/java.ts";
-import { memoryOf } from "../support/process-stats.ts";
-import { ownVersion } from "../support/project.ts";
 
 const quorums = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2, digestType: "CRC32C" } as const;
 const note = "after a majority has synced it";

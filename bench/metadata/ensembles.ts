@@ -1,8 +1,8 @@
-import { UsageError } from "#prod/base/usage-error";
+import { ownVersion } from "#harness/project";
+import { UsageError } from "#prod/platform/process/usage-error";
 import type { Options } from "../compare/command.ts";
 import { drive } from "../compare/drive.ts";
 import type { System } from "../compare/system.ts";
-import { ownVersion } from "../support/project.ts";
 import { type BenchOperation, LoadClient } from "./operations.ts";
 import { apacheRelease, apacheVersion, type MetadataSystem, quorumlog, startSystem } from "./systems.ts";
 

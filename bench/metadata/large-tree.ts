@@ -2,7 +2,7 @@ import type { ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";
 import { createRequest, multiEnd, multiHeader, pathWatch, setDataRequest } from "#core/metadata/records";
-import { retry } from "../support/processes.ts";
+import { retry } from "#harness/processes";
 import { PlainClient, type Reply } from "./plain-client.ts";
 
 export const createsPerMulti = 500;

@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { Processes } from "../servers/processes.ts";
-import { metadataServers } from "../servers/roles.ts";
-import { leaderFirst } from "../servers/server.ts";
-import { metadataLeader, word } from "../servers/stream-cluster.ts";
-import { classPathOf, everyJvm, missingJava } from "../support/java.ts";
-import { cacheDirectory, compiledProgram, projectRoot } from "../support/project.ts";
+import { classPathOf, everyJvm, missingJava } from "#harness/java";
+import { cacheDirectory, compiledProgram, projectRoot } from "#harness/project";
+import { Processes } from "#harness/servers/processes";
+import { metadataServers } from "#harness/servers/roles";
+import { leaderFirst } from "#harness/servers/server";
+import { metadataLeader, word } from "#harness/servers/stream-cluster";
 
 const program = compiledProgram("dlog");
 

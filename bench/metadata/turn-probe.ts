@@ -1,8 +1,8 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 // Loading the server's code is one long turn, whatever the tree. This puts it before the measurement.
-import "#prod/metadata/metadata-node";
-import { collectGarbage } from "../support/garbage.ts";
+import "#prod/servers/metadata/metadata-node";
+import { collectGarbage } from "#harness/garbage";
 
 /**
  * Preloaded into a server with `--import`. On SIGUSR2 it writes a `ProbeReport` to a file named after the

@@ -1,8 +1,8 @@
 import * as path from "node:path";
+import { writeConfig } from "#harness/config-file";
+import { freePorts } from "#harness/free-ports";
+import { isListening } from "#harness/processes";
 import type { Running } from "../compare/system.ts";
-import { writeConfig } from "../support/config-file.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { isListening } from "../support/processes.ts";
 import { JavaProcesses } from "./java-processes.ts";
 
 const jvmOptions = [

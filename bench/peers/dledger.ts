@@ -1,6 +1,6 @@
+import { freePorts } from "#harness/free-ports";
+import { missingJava } from "#harness/java";
 import type { System } from "../compare/system.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { missingJava } from "../support/java.ts";
 import { JavaProcesses } from "./java-processes.ts";
 
 const group = "bench";

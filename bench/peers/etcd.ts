@@ -1,10 +1,10 @@
 import * as path from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
+import { freePorts } from "#harness/free-ports";
+import { isInstalled, retry } from "#harness/processes";
+import { Processes } from "#harness/servers/processes";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
-import { Processes } from "../servers/processes.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { isInstalled, retry } from "../support/processes.ts";
 
 /** A three-member etcd cluster. Each append is a put of a new key. */
 export const etcd: System = {

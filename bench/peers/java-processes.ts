@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { createInterface } from "node:readline";
+import { classPathOf, everyJvm } from "#harness/java";
+import { Abandoned, retry, spawnOwned, stopOwned } from "#harness/processes";
 import { settleMsOf, startClocks } from "../compare/drive.ts";
 import type { Running } from "../compare/system.ts";
-import { classPathOf, everyJvm } from "../support/java.ts";
-import { Abandoned, retry, spawnOwned, stopOwned } from "../support/processes.ts";
 
 const startMsMax = 180_000;
 const replyPrefix = "turns: ";

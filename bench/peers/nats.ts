@@ -5,11 +5,11 @@ import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { freePorts } from "#harness/free-ports";
+import { isInstalled, retry } from "#harness/processes";
+import { Processes } from "#harness/servers/processes";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
-import { Processes } from "../servers/processes.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { isInstalled, retry } from "../support/processes.ts";
 
 export const natsUsage = "  --nats-server FILE the NATS server (nats-server on the PATH)";
 const install = "run `go install github.com/nats-io/nats-server/v2@v2.15.3`, or use --nats-server FILE";

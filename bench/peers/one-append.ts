@@ -2,10 +2,10 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import * as net from "node:net";
 import { fileURLToPath } from "node:url";
+import { freePorts } from "#harness/free-ports";
+import { spawnOwned, stopOwned } from "#harness/processes";
 import { drive } from "../compare/drive.ts";
 import type { System } from "../compare/system.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { spawnOwned, stopOwned } from "../support/processes.ts";
 
 const server = fileURLToPath(new URL("one-append-server.js", import.meta.url));
 const entryBytes = 1_024;

@@ -1,13 +1,13 @@
-import type { LogClientOptions } from "#prod/client/client-options";
-import { LogClient } from "#prod/client/log-client";
+import type { OtherBuild } from "#harness/other-build";
+import { retry } from "#harness/processes";
+import { ownVersion } from "#harness/project";
+import { type LogGroupOptions, startLogGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
+import { leaderFirst } from "#harness/servers/server";
+import type { LogClientOptions } from "#prod/clients/common/client-options";
+import { LogClient } from "#prod/clients/log/log-client";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
-import { type LogGroupOptions, startLogGroup } from "../servers/log-group.ts";
-import { Processes } from "../servers/processes.ts";
-import { leaderFirst } from "../servers/server.ts";
-import type { OtherBuild } from "../support/other-build.ts";
-import { retry } from "../support/processes.ts";
-import { ownVersion } from "../support/project.ts";
 
 /** quorumlog itself, behind the same interface as the others. */
 export const quorumlog: System = {

@@ -1,10 +1,10 @@
 import * as path from "node:path";
 import { requests } from "#core/broker/protocol/codes";
-import { RemotingClient } from "#prod/broker/remoting-client";
-import { registeredBrokers } from "../servers/broker-group.ts";
-import { writeConfig } from "../support/config-file.ts";
-import { freePort, freePortRange, freePorts } from "../support/free-ports.ts";
-import { isListening } from "../support/processes.ts";
+import { writeConfig } from "#harness/config-file";
+import { freePort, freePortRange, freePorts } from "#harness/free-ports";
+import { isListening } from "#harness/processes";
+import { registeredBrokers } from "#harness/servers/broker-group";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
 import { JavaProcesses } from "./java-processes.ts";
 
 export const benchTopic = "BenchTopic";

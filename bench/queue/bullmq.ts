@@ -3,10 +3,10 @@ import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import * as path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { freePorts } from "#harness/free-ports";
+import { isInstalled, isListening, retry } from "#harness/processes";
+import { cacheDirectory } from "#harness/project";
 import type { System } from "../compare/system.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { isInstalled, isListening, retry } from "../support/processes.ts";
-import { cacheDirectory } from "../support/project.ts";
 import { measured, type OpenQueue, queueName } from "./job-queue.ts";
 
 const packages = path.join(cacheDirectory, "bullmq", "node_modules");

@@ -1,3 +1,4 @@
+import { retry } from "#harness/processes";
 import type { System } from "../compare/system.ts";
 import {
   connectCluster,
@@ -7,7 +8,6 @@ import {
   nats,
   throwOnError,
 } from "../peers/nats.ts";
-import { retry } from "../support/processes.ts";
 import { type Consumer, measured, type OpenQueue, queueName } from "./job-queue.ts";
 
 const consumerName = "workers";

@@ -1,6 +1,6 @@
+import { Processes } from "#harness/servers/processes";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
-import { Processes } from "../servers/processes.ts";
 
 export const queueName = "jobs";
 const stallMsMax = 30_000;

@@ -1,8 +1,8 @@
+import { ownVersion } from "#harness/project";
+import { startBrokerGroup } from "#harness/servers/broker-group";
+import { leaderFirst } from "#harness/servers/server";
 import { QueueClient } from "#prod/index";
 import type { System } from "../compare/system.ts";
-import { startBrokerGroup } from "../servers/broker-group.ts";
-import { leaderFirst } from "../servers/server.ts";
-import { ownVersion } from "../support/project.ts";
 import { measured, type OpenQueue, queueName } from "./job-queue.ts";
 
 const open: OpenQueue = async (processes, { concurrency, handle, fail }) => {

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { sum } from "#harness/figures";
+import { bytesReadBy } from "#harness/process-stats";
+import { Processes } from "#harness/servers/processes";
 import { startClocks } from "../compare/drive.ts";
 import type { Running, System, Turn } from "../compare/system.ts";
-import { Processes } from "../servers/processes.ts";
-import { sum } from "../support/figures.ts";
-import { bytesReadBy } from "../support/process-stats.ts";
 import { recordBytes, recordOf, SequenceCheck } from "./records.ts";
 
 const fillInFlight = 256;

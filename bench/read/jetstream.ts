@@ -1,5 +1,5 @@
+import type { Processes } from "#harness/servers/processes";
 import { connectCluster, createStream, type NatsClient, throwOnError } from "../peers/nats.ts";
-import type { Processes } from "../servers/processes.ts";
 import type { Store } from "./backlog.ts";
 
 const stream = "backlog";

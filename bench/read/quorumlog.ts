@@ -1,16 +1,16 @@
 import { getU32 } from "#core/base/bytes";
 import { requests } from "#core/broker/protocol/codes";
 import { messageBodyOf } from "#core/broker/protocol/message";
-import { LogClient } from "#prod/client/log-client";
-import { StreamClient } from "#prod/stream/stream-client";
+import { retry } from "#harness/processes";
+import { ownVersion } from "#harness/project";
+import { startBrokerGroup } from "#harness/servers/broker-group";
+import { startLogGroup } from "#harness/servers/log-group";
+import type { Processes } from "#harness/servers/processes";
+import { leaderFirst } from "#harness/servers/server";
+import { startDlogLocal } from "#harness/servers/stream-cluster";
+import { LogClient } from "#prod/clients/log/log-client";
+import { StreamClient } from "#prod/clients/streams/stream-client";
 import { LightClient, prepare, prepareSend, queueCount } from "../broker/light-client.ts";
-import { startBrokerGroup } from "../servers/broker-group.ts";
-import { startLogGroup } from "../servers/log-group.ts";
-import type { Processes } from "../servers/processes.ts";
-import { leaderFirst } from "../servers/server.ts";
-import { startDlogLocal } from "../servers/stream-cluster.ts";
-import { retry } from "../support/processes.ts";
-import { ownVersion } from "../support/project.ts";
 import type { Store } from "./backlog.ts";
 
 const name = "backlog";

@@ -2,13 +2,13 @@ import type { NodeId } from "#core/base/brand";
 import { mebibyte, second } from "#core/base/units";
 import { Node } from "#core/node/node";
 import type { NodePorts } from "#core/node/ports";
+import { collectGarbage } from "#harness/garbage";
 import type { NodeSpec, Scenario, SimNode } from "#sim/engine/scenario";
 import { noWorkload } from "#sim/engine/scenario";
 import type { FaultControls } from "#sim/faults/fault-controls";
 import { simulatedLimits } from "#sim/models/log/core-node";
 import { SimRun } from "#sim/run";
 import { chunkBytes } from "#sim/world/chunks";
-import { collectGarbage } from "../support/garbage.ts";
 import { AppendLoad } from "./append-load.ts";
 
 const growthAllowed: number = 64 * mebibyte;

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { isInstalled } from "../support/processes.ts";
+import { isInstalled } from "#harness/processes";
 import {
   type AsyncMeasurement,
   BestTime,

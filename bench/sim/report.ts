@@ -1,5 +1,5 @@
 import * as os from "node:os";
-import { table } from "../support/table.ts";
+import { table } from "#harness/table";
 import type { Row } from "./measurement.ts";
 import type { MemoryReport } from "./memory.ts";
 

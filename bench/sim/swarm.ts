@@ -1,6 +1,6 @@
+import { quantile } from "#harness/figures";
 import { swarm } from "#scenarios/swarm";
 import type { RunOptions } from "#sim/engine/scenario";
-import { quantile } from "../support/figures.ts";
 import { type Measurement, type Row, shareOf } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";
 

@@ -4,11 +4,11 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
+import { freePort } from "#harness/free-ports";
+import { cpuSecondsOfTree } from "#harness/process-stats";
+import { isListening, retry, spawnOwned, stopOwned } from "#harness/processes";
+import { projectRoot } from "#harness/project";
 import { simulate } from "#simulate/simulate";
-import { freePort } from "../support/free-ports.ts";
-import { cpuSecondsOfTree } from "../support/process-stats.ts";
-import { isListening, retry, spawnOwned, stopOwned } from "../support/processes.ts";
-import { projectRoot } from "../support/project.ts";
 
 export type Library = "fetch" | "http";
 

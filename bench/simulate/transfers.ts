@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { projectRoot } from "../support/project.ts";
+import { projectRoot } from "#harness/project";
 
 export const transferFiles: readonly string[] = ["schema.sql", "bank.js", "bank.test.js"];
 
@@ -39,7 +39,7 @@ export async function runTransfers(diffs: number, seeds: number, appended = ""):
 /** The CPU seconds per seed of the corrected service, including PostgreSQL's processes and all preparation. */
 export async function transfersSeedCost(seeds: number): Promise<number> {
   // Measured from inside, while the server is still a descendant.
-  const measure = `import { cpuSecondsOfTree } from "${new URL("../support/process-stats.js", import.meta.url)}";
+  const measure = `import { cpuSecondsOfTree } from "${new URL("../../tools/harness/process-stats.js", import.meta.url)}";
     test("cost", () => console.log("CPU", cpuSecondsOfTree(process.pid)));`;
   const output = await runTransfers(Number.POSITIVE_INFINITY, seeds, measure);
   if (!/ fail 0\b/.test(output)) throw new Error(`the corrected transfer service failed:\n${output}`);

@@ -1,13 +1,13 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { StreamClient } from "#prod/stream/stream-client";
+import { missingJava } from "#harness/java";
+import { compiledProgram, ownVersion } from "#harness/project";
+import { Processes } from "#harness/servers/processes";
+import { startDlogLocal } from "#harness/servers/stream-cluster";
+import { StreamClient } from "#prod/clients/streams/stream-client";
 import { drive, type LoadTarget } from "../compare/drive.ts";
 import type { Load, System } from "../compare/system.ts";
 import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
-import { Processes } from "../servers/processes.ts";
-import { startDlogLocal } from "../servers/stream-cluster.ts";
-import { missingJava } from "../support/java.ts";
-import { compiledProgram, ownVersion } from "../support/project.ts";
 
 type Sender = (client: StreamClient, names: readonly string[]) => Promise<LoadTarget["send"]>;
 

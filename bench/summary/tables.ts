@@ -1,8 +1,8 @@
+import { sum } from "#harness/figures";
+import { table } from "#harness/table";
 import type { Cell } from "../compare/cell.ts";
 import { cellTable, figure, machineOf, problemsOf } from "../compare/report.ts";
 import type { Report } from "../compare/session.ts";
-import { sum } from "../support/figures.ts";
-import { table } from "../support/table.ts";
 import type { Line } from "./lines.ts";
 
 const head = ["work", "in flight", "peer", "ours/s", "peer/s", "result", "p99 ms", "CPU µs"];

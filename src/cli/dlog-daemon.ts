@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import * as path from "node:path";
-import { root } from "../prod/base/invocation.ts";
+import { root } from "../prod/platform/process/invocation.ts";
 import { type DaemonService, daemonTable } from "./command/daemon.ts";
 import { home } from "./command/home.ts";
 import { runMain } from "./command/main.ts";

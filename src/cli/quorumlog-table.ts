@@ -1,4 +1,4 @@
-import { nearest } from "../prod/base/suggest.ts";
+import { nearest } from "../prod/platform/process/suggest.ts";
 import { type Command, type CommandTable, dispatch } from "./command/table.ts";
 
 const [run, use, operate, test] = ["Run servers", "Read and write", "Operate", "Test"];
@@ -161,15 +161,8 @@ const commands: readonly Command[] = [
     name: "races",
     section: test,
     summary: "find the races in a Node.js service, from a browser's recording or a script of requests",
-    load: async () => (await import("./sim/races.ts")).racesCommand,
-    syntax: async () => (await import("./sim/races-options.ts")).racesProgram(),
-  },
-  {
-    name: "mutants",
-    section: test,
-    summary: "inject known bugs and count the seeds until the simulator finds them (in a clone only)",
-    load: async () => (await import("./mutants/mutants.ts")).mutantsCommand,
-    syntax: async () => (await import("./mutants/options.ts")).mutantsProgram(),
+    load: async () => (await import("./races/races.ts")).racesCommand,
+    syntax: async () => (await import("./races/races-options.ts")).racesProgram(),
   },
 ];
 

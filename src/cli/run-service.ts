@@ -1,6 +1,6 @@
 import { LogError } from "../core/base/errors.ts";
-import { exitCodeOf } from "../prod/base/exit-codes.ts";
-import { runUntilStopped, type ServicePlan } from "../prod/service/run.ts";
+import { exitCodeOf } from "../prod/platform/process/exit-codes.ts";
+import { runUntilStopped, type ServicePlan } from "../prod/runtime/lifecycle/run.ts";
 
 /**
  * Runs a service in the foreground.

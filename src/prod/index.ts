@@ -16,7 +16,6 @@ export { QueueFault } from "../core/queue/fault.ts";
 export type { Dlsn } from "../core/stream/dlsn.ts";
 export type { StreamFaultCode } from "../core/stream/fault.ts";
 export { StreamFault } from "../core/stream/fault.ts";
-export { version } from "./base/version.ts";
 export type {
   Appended,
   CallOptions,
@@ -27,18 +26,17 @@ export type {
   ReadOptions,
   TailOptions,
   TlsOptions,
-} from "./client/client-options.ts";
-export type { ClusterOptions, ClusterTls } from "./client/cluster-options.ts";
-export { LogClient } from "./client/log-client.ts";
-export { EventClient } from "./events/event-client.ts";
+} from "./clients/common/client-options.ts";
+export type { ClusterOptions, ClusterTls } from "./clients/common/cluster-options.ts";
+export { EventClient } from "./clients/events/event-client.ts";
 export type {
   AppendEventsOptions,
   AppendedEvents,
   EventClientOptions,
   ReadEventsOptions,
   TailEventsOptions,
-} from "./events/event-options.ts";
-export { LedgerClient } from "./ledger/ledger-client.ts";
+} from "./clients/events/event-options.ts";
+export { LedgerClient } from "./clients/ledgers/ledger-client.ts";
 export type {
   AppendEntryOptions,
   CreateLedgerOptions,
@@ -46,12 +44,13 @@ export type {
   LedgerEntry,
   LedgerRange,
   OpenLedgerOptions,
-} from "./ledger/ledger-options.ts";
-export type { ReadHandle, ReadHandle as ReadLedger } from "./ledger/read-handle.ts";
-export type { WriteHandle, WriteHandle as WrittenLedger } from "./ledger/write-handle.ts";
-export { LockClient } from "./lock/lock-client.ts";
-export type { Lock, LockClientOptions } from "./lock/lock-options.ts";
-export { deadLetterTopic, QueueClient } from "./queue/queue-client.ts";
+} from "./clients/ledgers/ledger-options.ts";
+export type { ReadHandle, ReadHandle as ReadLedger } from "./clients/ledgers/read-handle.ts";
+export type { WriteHandle, WriteHandle as WrittenLedger } from "./clients/ledgers/write-handle.ts";
+export { LockClient } from "./clients/locks/lock-client.ts";
+export type { Lock, LockClientOptions } from "./clients/locks/lock-options.ts";
+export { LogClient } from "./clients/log/log-client.ts";
+export { deadLetterTopic, QueueClient } from "./clients/queues/queue-client.ts";
 export type {
   CreateTopicOptions,
   Job,
@@ -62,13 +61,14 @@ export type {
   SentJob,
   StoredJob,
   WorkOptions,
-} from "./queue/queue-options.ts";
-export { StreamClient } from "./stream/stream-client.ts";
-export { formatDlsn, parseDlsn } from "./stream/stream-input.ts";
+} from "./clients/queues/queue-options.ts";
+export { StreamClient } from "./clients/streams/stream-client.ts";
+export { formatDlsn, parseDlsn } from "./clients/streams/stream-input.ts";
 export type {
   AppendRecordOptions,
   ReadStreamOptions,
   StreamClientOptions,
   StreamPosition,
   StreamRecord,
-} from "./stream/stream-options.ts";
+} from "./clients/streams/stream-options.ts";
+export { version } from "./platform/process/version.ts";

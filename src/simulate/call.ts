@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { parseDecisionFile } from "../explain/decision-file.ts";
-import { posixPath, withVariable } from "../prod/base/platform.ts";
+import { posixPath, withVariable } from "../prod/platform/process/platform.ts";
 import type { Config } from "./config.ts";
 import { packageRoot } from "./mounts.ts";
 import type { Origin } from "./report.ts";

@@ -2,8 +2,8 @@ import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { root } from "../prod/base/invocation.ts";
-import { WorkerExit, WorkerProcess } from "../prod/base/worker-pool.ts";
+import { root } from "../prod/platform/process/invocation.ts";
+import { WorkerExit, WorkerProcess } from "../prod/platform/process/worker-pool.ts";
 import { nodeEnvironment, nodeFlags, removeCompilerOutput } from "./guest/launch.ts";
 import type {
   ChildHang,

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { nativePath } from "../prod/base/platform.ts";
+import { nativePath } from "../prod/platform/process/platform.ts";
 import { seedsMax } from "./environment.ts";
 import { parseFaults } from "./faults.ts";
 import { heapFlags } from "./guest/launch.ts";

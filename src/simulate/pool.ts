@@ -2,7 +2,7 @@
 
 import * as os from "node:os";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
-import { WorkerPool } from "../prod/base/worker-pool.ts";
+import { WorkerPool } from "../prod/platform/process/worker-pool.ts";
 import { Child, type Reply } from "./child.ts";
 import type { ChildRequest, Query, RaceProgress } from "./guest/protocol.ts";
 import { selfTestFailure, untestedVersion } from "./node-version.ts";

@@ -2,7 +2,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { types } from "node:util";
-import { posixPath } from "../prod/base/platform.ts";
+import { posixPath } from "../prod/platform/process/platform.ts";
 import { isDatabaseHost, parseDatabaseHost } from "./databases/hosts.ts";
 import { findPackage } from "./first-test/packages.ts";
 import { functionModule } from "./function-source.ts";

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { posixPath } from "../prod/base/platform.ts";
+import { posixPath } from "../prod/platform/process/platform.ts";
 import type { Plan, RunOutcome } from "./guest/protocol.ts";
 import { printable } from "./text.ts";
 

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { failuresDirectory, formatDecisionFile } from "../explain/decision-file.ts";
 import { count, timeHead, wrapped } from "../explain/story/lines.ts";
-import { posixPath } from "../prod/base/platform.ts";
+import { posixPath } from "../prod/platform/process/platform.ts";
 import type { Config } from "./config.ts";
 import { excerpt } from "./excerpt.ts";
 import { faultGroups } from "./fault-groups.ts";

@@ -1,6 +1,6 @@
 /** `quorumlog/simulate`: deterministic simulation of ordinary Node.js services. */
 
-import { ProgressLine } from "../prod/base/progress-line.ts";
+import { ProgressLine } from "../prod/platform/process/progress-line.ts";
 import { nameCall, originOf, requestedReplay, requestedSeed } from "./call.ts";
 import { parseOptions } from "./config.ts";
 import { isInspected } from "./debugging.ts";

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { count } from "../explain/story/lines.ts";
-import { inParallel } from "../prod/base/worker-pool.ts";
+import { inParallel } from "../prod/platform/process/worker-pool.ts";
 import type { Config } from "./config.ts";
 import type { Gap } from "./gaps.ts";
 import type { Plan } from "./guest/protocol.ts";

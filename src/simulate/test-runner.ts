@@ -1,7 +1,7 @@
 /** What `simulate` knows about mocha, Vitest, Jest and node:test. It works without any of them. */
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
-import { quoted } from "../prod/base/platform.ts";
+import { quoted } from "../prod/platform/process/platform.ts";
 import { testTimeoutMs } from "./environment.ts";
 import { jestTest, joinJest } from "./jest.ts";
 import { shortPath, userFrames } from "./text.ts";

@@ -1,7 +1,7 @@
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
-import { root } from "../prod/base/invocation.ts";
+import { root } from "../prod/platform/process/invocation.ts";
 
 /** The folders of the simulator and of `simulate`. With source maps, frames name `src`. */
 const ownFolders = ["dist", "src"].flatMap((tree) =>

@@ -2,7 +2,7 @@
 import { fileURLToPath } from "node:url";
 import { inspect } from "node:util";
 import { deserialize, serialize } from "node:v8";
-import { suggestion } from "../prod/base/suggest.ts";
+import { suggestion } from "../prod/platform/process/suggest.ts";
 
 /** The options of a simulation are invalid. */
 export class OptionError extends TypeError {

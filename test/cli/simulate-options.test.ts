@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect } from "chai";
-import { posixPath } from "#prod/base/platform";
+import { posixPath } from "#prod/platform/process/platform";
 import { parseOptions } from "#simulate/config";
 import { mountsFor } from "#simulate/mounts";
 import { selfTestFailure, untestedVersion } from "#simulate/node-version";

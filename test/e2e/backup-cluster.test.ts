@@ -1,9 +1,9 @@
 import fs from "node:fs";
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { startAll } from "#bench/servers/server";
-import { promised } from "#prod/base/promised";
-import { withMetadata } from "#prod/ledger/cluster-tools";
+import { Processes } from "#harness/servers/processes";
+import { startAll } from "#harness/servers/server";
+import { promised } from "#prod/platform/process/promised";
+import { withMetadata } from "#prod/servers/bookie/cluster-tools";
 import { testCluster } from "./support/cluster.ts";
 import { commandsOf } from "./support/documents.ts";
 import { quorumlog } from "./support/run.ts";

@@ -4,12 +4,12 @@ import { expect } from "chai";
 import { encodeChecked } from "#core/backup/manifest";
 import { defaultStreamConfig } from "#core/stream/stream-ports";
 import { StreamWriter } from "#core/stream/stream-writer";
-import { promised, promisedTask } from "#prod/base/promised";
-import { readAccess } from "#prod/client/cluster-access";
-import { LedgerClient } from "#prod/ledger/ledger-client";
-import { ensureNamespace } from "#prod/stream/provision";
-import { StreamClient } from "#prod/stream/stream-client";
-import { StreamCluster } from "#prod/stream/stream-cluster";
+import { readAccess } from "#prod/clients/common/cluster-access";
+import { LedgerClient } from "#prod/clients/ledgers/ledger-client";
+import { StreamClient } from "#prod/clients/streams/stream-client";
+import { StreamCluster } from "#prod/clients/streams/stream-cluster";
+import { promised, promisedTask } from "#prod/platform/process/promised";
+import { ensureNamespace } from "#prod/servers/write-proxy/provision";
 import { SecureCluster } from "../prod/support/secure-cluster.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";
 

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
+import type { Server } from "#harness/servers/server";
 import { eventually, sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { rudeFrames, sayRudely, services } from "./support/invalid-frames.ts";
 import { callRudely, methods, rudeMessages } from "./support/invalid-grpc.ts";

@@ -3,9 +3,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
-import { Processes } from "#bench/servers/processes";
-import { type StreamCluster, startStreamCluster } from "#bench/servers/stream-cluster";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import { Processes } from "#harness/servers/processes";
+import { type StreamCluster, startStreamCluster } from "#harness/servers/stream-cluster";
 
 const pulsar = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
 const settings = ["zkTimeout=2000", "openLedgerRereplicationGracePeriod=0"];

@@ -5,7 +5,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { promisify } from "node:util";
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
+import { Processes } from "#harness/servers/processes";
 import { formatDlsn, LedgerClient, LedgerFault, LogError, StreamClient, StreamFault } from "#prod/index";
 import { clientContract } from "../prod/client-contract.suite.ts";
 import { projectRoot } from "../support/sources.ts";
@@ -227,7 +227,7 @@ describe("e2e: the three clients", function () {
       await servers.bookie.stop("SIGKILL");
       const message = await messageOf(client.append("stranded", "y", { timeoutMs: 2_000 }));
       const command = [
-        `${projectRoot}/dist/cli/quorumlog.js`,
+        `${projectRoot}//dist/cli/quorumlog.js`,
         "stream",
         "append",
         "stranded",

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
-import { LogClient } from "#prod/client/log-client";
+import { LogClient } from "#prod/clients/log/log-client";
 import { type TestCluster, testCluster } from "./support/cluster.ts";
 
 describe("e2e: more clients than connectionsMax", function () {

@@ -2,12 +2,12 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { Process } from "#bench/servers/process";
-import { Processes } from "#bench/servers/processes";
-import { freePortRange } from "#bench/support/free-ports";
 import { portCount } from "#cli/dev/ports";
+import { freePortRange } from "#harness/free-ports";
+import type { Process } from "#harness/servers/process";
+import { Processes } from "#harness/servers/processes";
 import type { Overview } from "#operate/inspect/diagnose/overview";
-import { hasExited } from "#prod/base/platform";
+import { hasExited } from "#prod/platform/process/platform";
 import type { Ready } from "./support/dev.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 

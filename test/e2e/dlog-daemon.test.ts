@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { word } from "#bench/servers/stream-cluster";
+import { word } from "#harness/servers/stream-cluster";
 import { freePorts } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { type Run, run } from "./support/run.ts";

@@ -51,7 +51,7 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
   { command: /^npm run mutants -- --only /, reason: "the README test runs it with another mutant" },
   {
     command: /^npm run mutants -- --dir my-mutants/,
-    reason: "test/cli/mutants/mutants.test.ts runs it on an existing directory",
+    reason: "test/tools/mutants/main.test.ts runs it on an existing directory",
   },
 ];
 

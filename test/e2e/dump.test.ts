@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
+import type { Server } from "#harness/servers/server";
 import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 

@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { logNode } from "#bench/servers/roles";
-import { freePort, freePortRange } from "#bench/support/free-ports";
 import { portCount } from "#cli/dev/ports";
+import { freePort, freePortRange } from "#harness/free-ports";
+import { Processes } from "#harness/servers/processes";
+import { logNode } from "#harness/servers/roles";
 import { EventClient, LogClient } from "#prod/index";
 import { projectRoot } from "../support/sources.ts";
 import type { Ready } from "./support/dev.ts";
@@ -70,7 +70,7 @@ describe("e2e: docs/EVENTS.md and --program", function () {
 
   it("has a benchmark that runs", async () => {
     const { code, stdout, stderr } = await run(process.execPath, [
-      `${projectRoot}/dist/bench/main.js`,
+      `${projectRoot}//dist/bench/main.js`,
       "events",
       "--events",
       "100",

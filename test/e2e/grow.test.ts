@@ -1,12 +1,12 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { bookie, ledgersRoot, logNode, metadataServers } from "#bench/servers/roles";
-import { retry } from "#bench/support/processes";
 import { serversPath } from "#core/metadata/server-list";
-import { promised } from "#prod/base/promised";
+import { retry } from "#harness/processes";
+import { Processes } from "#harness/servers/processes";
+import { bookie, ledgersRoot, logNode, metadataServers } from "#harness/servers/roles";
 import { LedgerClient, LogClient } from "#prod/index";
-import { withMetadata } from "#prod/ledger/cluster-tools";
+import { promised } from "#prod/platform/process/promised";
+import { withMetadata } from "#prod/servers/bookie/cluster-tools";
 import { freePorts } from "../support/free-ports.ts";
 
 describe("e2e: a single server that is replaced by another", function () {

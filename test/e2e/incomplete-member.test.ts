@@ -1,14 +1,14 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
 import { readIdentity } from "#core/storage/format/identity";
 import { defaultStoreLimits } from "#core/storage/options";
 import { openStore } from "#core/storage/recovery/open-store";
-import { promised, promisedTask } from "#prod/base/promised";
-import { Turns } from "#prod/base/turn";
-import { findLog } from "#prod/copy/find-log";
-import { FileDisk } from "#prod/ports/disk";
+import type { Server } from "#harness/servers/server";
+import { FileDisk } from "#prod/platform/ports/disk";
+import { promised, promisedTask } from "#prod/platform/process/promised";
+import { Turns } from "#prod/platform/process/turn";
+import { findLog } from "#prod/runtime/data-directory/find-log";
 import { eventually, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog } from "./support/run.ts";
 

@@ -6,7 +6,7 @@ import { loadSync } from "@grpc/proto-loader";
 import { expect } from "chai";
 import { entryBodyBytesMax } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
-import type { LogClient } from "#prod/client/log-client";
+import type { LogClient } from "#prod/clients/log/log-client";
 import { projectRoot } from "../support/sources.ts";
 import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { run } from "./support/run.ts";

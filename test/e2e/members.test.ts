@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
-import type { LogClient } from "#prod/client/log-client";
+import type { Server } from "#harness/servers/server";
+import type { LogClient } from "#prod/clients/log/log-client";
 import { OneNode } from "../prod/support/one-node.ts";
 import { eventually, type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";

@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
-import { withBackup } from "#prod/backup/directory";
-import { backUpLog } from "#prod/backup/log-backup";
-import { restoreLog } from "#prod/backup/log-restore";
-import { LogClient } from "#prod/client/log-client";
+import type { Server } from "#harness/servers/server";
+import { LogClient } from "#prod/clients/log/log-client";
+import { withBackup } from "#prod/maintenance/backup/directory";
+import { backUpLog } from "#prod/maintenance/backup/log-backup";
+import { restoreLog } from "#prod/maintenance/backup/log-restore";
 import { eventually } from "./support/cluster.ts";
 import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { quorumlog } from "./support/run.ts";

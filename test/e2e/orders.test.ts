@@ -1,11 +1,11 @@
 import { expect } from "chai";
-import { startBrokerGroup } from "#bench/servers/broker-group";
-import { logGroup } from "#bench/servers/log-group";
-import { Processes } from "#bench/servers/processes";
-import { addressList, metadataServers } from "#bench/servers/roles";
-import { startAll } from "#bench/servers/server";
-import { metadataLeader } from "#bench/servers/stream-cluster";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import { startBrokerGroup } from "#harness/servers/broker-group";
+import { logGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
+import { addressList, metadataServers } from "#harness/servers/roles";
+import { startAll } from "#harness/servers/server";
+import { metadataLeader } from "#harness/servers/stream-cluster";
 import { EventClient } from "#prod/index";
 import { Shop } from "../../examples/orders/shop.ts";
 import { projectRoot } from "../support/sources.ts";

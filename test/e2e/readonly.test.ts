@@ -1,7 +1,7 @@
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
 import { LogError } from "#core/base/errors";
-import type { LogClient } from "#prod/client/log-client";
+import type { Server } from "#harness/servers/server";
+import type { LogClient } from "#prod/clients/log/log-client";
 import { eventually, type TestCluster, testCluster } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";

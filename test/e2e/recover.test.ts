@@ -1,8 +1,8 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
 import type { LogError } from "#core/base/errors";
-import { LogClient } from "#prod/client/log-client";
+import type { Server } from "#harness/servers/server";
+import { LogClient } from "#prod/clients/log/log-client";
 import { eventually, sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 

@@ -1,7 +1,7 @@
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
 import type { LogError } from "#core/base/errors";
-import type { TailOptions } from "#prod/client/client-options";
+import type { Server } from "#harness/servers/server";
+import type { TailOptions } from "#prod/clients/common/client-options";
 import { type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog } from "./support/run.ts";
 

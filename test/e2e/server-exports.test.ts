@@ -2,10 +2,10 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { checkedPeers } from "#prod/base/peer-list";
-import { LogClient } from "#prod/client/log-client";
+import { LogClient } from "#prod/clients/log/log-client";
+import { checkedPeers } from "#prod/platform/process/peer-list";
+import { makeCredentials } from "#prod/platform/tls/credentials";
 import { authoriseByRole, loadConfig, makeLogger, QuorumServer } from "#prod/server-exports";
-import { makeCredentials } from "#prod/tls/credentials";
 import { freePorts } from "../support/free-ports.ts";
 
 describe("e2e: a node embedded in a program", function () {

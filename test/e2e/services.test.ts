@@ -5,7 +5,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { requests } from "#core/broker/protocol/codes";
-import { RemotingClient } from "#prod/broker/remoting-client";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
 import { freePort, freePorts } from "../support/free-ports.ts";
 import { metricsOfManual, metricsOfPage, type ServerKind } from "../support/metrics-manual.ts";
 import { projectRoot } from "../support/sources.ts";

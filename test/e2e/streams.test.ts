@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { promisify } from "node:util";
 import { expect } from "chai";
 import { type Dlsn, StreamClient } from "quorumlog";
-import { freeDlogLocalPort } from "#bench/servers/stream-cluster";
+import { freeDlogLocalPort } from "#harness/servers/stream-cluster";
 import { projectRoot } from "../support/sources.ts";
 import { programsOf } from "./support/documents.ts";
 import { run } from "./support/run.ts";

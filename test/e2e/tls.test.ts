@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { Server } from "#bench/servers/server";
 import type { LogError } from "#core/base/errors";
-import type { LogClient } from "#prod/client/log-client";
+import type { Server } from "#harness/servers/server";
+import type { LogClient } from "#prod/clients/log/log-client";
 import { eventually, program, type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog, type Run, run } from "./support/run.ts";
 

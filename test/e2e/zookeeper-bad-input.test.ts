@@ -2,11 +2,11 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import { expect } from "chai";
 import { PlainClient } from "#bench/metadata/plain-client";
-import { word } from "#bench/servers/stream-cluster";
 import type { ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";
 import { createRequest, pathType, setDataRequest } from "#core/metadata/records";
+import { word } from "#harness/servers/stream-cluster";
 import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 
 const randomFrames = Number(process.env["RANDOM_FRAMES"] ?? 5_000);

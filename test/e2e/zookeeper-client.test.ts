@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import { compiledProgram } from "#bench/support/project";
+import { compiledProgram } from "#harness/project";
 import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { call, connected } from "./support/zookeeper.ts";
 

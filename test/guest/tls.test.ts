@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { selfSigned } from "#prod/tls/self-signed";
+import { selfSigned } from "#prod/platform/tls/self-signed";
 import { bothOutputs } from "./support/run.ts";
 
 describe("simulated TLS @slow", () => {

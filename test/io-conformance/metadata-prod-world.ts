@@ -1,7 +1,7 @@
 import type { Metadata } from "#core/io/metadata";
-import { Turns } from "#prod/base/turn";
-import { ZookeeperMetadata } from "#prod/metadata/client/zookeeper-metadata";
-import { SystemClock } from "#prod/ports/clock";
+import { ZookeeperMetadata } from "#prod/clients/metadata/zookeeper-metadata";
+import { SystemClock } from "#prod/platform/ports/clock";
+import { Turns } from "#prod/platform/process/turn";
 import type { MetadataWorld } from "./metadata-world.ts";
 
 const sessionTimeoutMs = 4_000;

@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { Turns } from "#prod/base/turn";
-import { SystemClock } from "#prod/ports/clock";
-import { FileDisk } from "#prod/ports/disk";
-import { OverlayDisk } from "#prod/ports/overlay-disk";
-import { TcpNetwork } from "#prod/service/network";
+import { SystemClock } from "#prod/platform/ports/clock";
+import { FileDisk } from "#prod/platform/ports/disk";
+import { OverlayDisk } from "#prod/platform/ports/overlay-disk";
+import { Turns } from "#prod/platform/process/turn";
+import { TcpNetwork } from "#prod/runtime/lifecycle/network";
 import { freePort } from "../support/free-ports.ts";
 import { clockSuite } from "./clock.suite.ts";
 import { diskSuite } from "./disk.suite.ts";

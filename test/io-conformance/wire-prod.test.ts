@@ -1,8 +1,8 @@
 import * as net from "node:net";
 import type { Listener } from "#core/io/network";
 import type { WireNetwork } from "#core/io/wire";
-import { Turns } from "#prod/base/turn";
-import { WireTcp } from "#prod/wire/wire-tcp";
+import { Turns } from "#prod/platform/process/turn";
+import { WireTcp } from "#prod/platform/wire/wire-tcp";
 import { wireSuite } from "./wire.suite.ts";
 import type { RawClient, WireWorld } from "./wire-world.ts";
 

@@ -4,9 +4,9 @@ import { ByteWriter } from "#core/base/bytes";
 import { type ClientRequest, type ClientResponse, noLeader, respondToHello } from "#core/commitlog/protocol";
 import { decodeRequest } from "#core/commitlog/request-codec";
 import { encodeResponse } from "#core/commitlog/response-codec";
-import { Turns } from "#prod/base/turn";
-import { LogClient } from "#prod/client/log-client";
-import { TcpNetwork } from "#prod/service/network";
+import { LogClient } from "#prod/clients/log/log-client";
+import { Turns } from "#prod/platform/process/turn";
+import { TcpNetwork } from "#prod/runtime/lifecycle/network";
 import { freePort } from "../support/free-ports.ts";
 
 /** A client that can safely retry an append tries another node after 3 s. */

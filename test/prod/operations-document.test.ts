@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { loadConfig } from "#prod/log/config";
+import { loadConfig } from "#prod/servers/log/config";
 import { projectRoot } from "../support/sources.ts";
 
 const read = (name: string): string => fs.readFileSync(path.join(projectRoot, "docs", name), "utf8");

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import { version } from "#prod/base/version";
+import { version } from "#prod/platform/process/version";
 import { run } from "../e2e/support/run.ts";
 import { projectRoot } from "../support/sources.ts";
 

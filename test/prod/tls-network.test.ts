@@ -1,11 +1,11 @@
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { expect } from "chai";
-import { Turns } from "#prod/base/turn";
-import { TcpNetwork } from "#prod/service/network";
-import { contextOf } from "#prod/tls/tls-context";
-import type { TlsMaterial } from "#prod/tls/tls-files";
-import { type Action, type Authorise, authoriseByRole, type Identity } from "#prod/tls/tls-identity";
+import { Turns } from "#prod/platform/process/turn";
+import { contextOf } from "#prod/platform/tls/tls-context";
+import type { TlsMaterial } from "#prod/platform/tls/tls-files";
+import { type Action, type Authorise, authoriseByRole, type Identity } from "#prod/platform/tls/tls-identity";
+import { TcpNetwork } from "#prod/runtime/lifecycle/network";
 import { Authority, future, past, selfSigned, tomorrow, yesterday } from "./support/authority.ts";
 import {
   append,

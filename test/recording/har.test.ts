@@ -1,8 +1,8 @@
 import { gzipSync } from "node:zlib";
 import { expect } from "chai";
-import { InputError } from "#prod/base/command-fault";
-import { parseHar } from "#simulate/recording/har";
-import { selectRequests } from "#simulate/recording/selection";
+import { InputError } from "#prod/platform/process/command-fault";
+import { parseHar } from "#simulate/races/recording/har";
+import { selectRequests } from "#simulate/races/recording/selection";
 import { entry, harText } from "../support/har.ts";
 
 const parse = (entries) => parseHar(Buffer.from(harText(entries)));

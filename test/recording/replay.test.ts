@@ -2,9 +2,9 @@ import { once } from "node:events";
 import * as http from "node:http";
 import { text } from "node:stream/consumers";
 import { expect } from "chai";
-import { parseHar } from "#simulate/recording/har";
-import { replay } from "#simulate/recording/replay";
-import { selectRequests } from "#simulate/recording/selection";
+import { parseHar } from "#simulate/races/recording/har";
+import { replay } from "#simulate/races/recording/replay";
+import { selectRequests } from "#simulate/races/recording/selection";
 import { entry, harText, textOf } from "../support/har.ts";
 
 /** Each step has a request, its recorded response and the live one. @returns the requests that arrived. */

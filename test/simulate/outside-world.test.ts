@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { expect } from "chai";
-import { selfSigned } from "#prod/tls/self-signed";
+import { selfSigned } from "#prod/platform/tls/self-signed";
 import { inProject } from "./support/project.ts";
 
 describe("the outside world of a simulation", () => {

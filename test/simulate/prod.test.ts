@@ -32,7 +32,7 @@ describe("the real commands and clients", () => {
         seed: 1,
         shrink: false,
         async client() {
-          const { LogClient } = await import("../../dist/prod/client/log-client.js");
+          const { LogClient } = await import("../../dist/prod/clients/log/log-client.js");
           const client = new LogClient({ peers: "n0-n0:40911" });
           await Promise.all(Array.from({ length: 1_024 }, () => client.append("x")));
           for await (const _ of client.appendAll(Array(1_024).fill("x".repeat(100))));
@@ -48,7 +48,7 @@ describe("the real commands and clients", () => {
       seed: 1,
       shrink: false,
       async client() {
-        const { loadSimdCrc } = await import("../../dist/prod/ports/simd-crc.js");
+        const { loadSimdCrc } = await import("../../dist/prod/platform/ports/simd-crc.js");
         const bytes = new Uint8Array(5_000).fill(7);
         return ~loadSimdCrc().crc32(-1, bytes, 0, bytes.length) >>> 0;
       },

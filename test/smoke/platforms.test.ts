@@ -6,8 +6,8 @@ import * as path from "node:path";
 import * as readline from "node:readline";
 import { promisify } from "node:util";
 import { expect } from "chai";
-import { freePortRange } from "#bench/support/free-ports";
 import { portCount } from "#cli/dev/ports";
+import { freePortRange } from "#harness/free-ports";
 import { simulate } from "#simulate/simulate";
 import { projectRoot } from "../support/sources.ts";
 

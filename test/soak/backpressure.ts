@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
-import { Processes } from "#bench/servers/processes";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import { type LogGroup, startLogGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
 import { AckLoad } from "./nodes/ack-load.ts";
 import { stalledCalls } from "./nodes/grpc-pressure.ts";
 import {

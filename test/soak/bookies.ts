@@ -1,4 +1,4 @@
-import type { Server } from "#bench/servers/server";
+import type { Server } from "#harness/servers/server";
 import { BookieAccidents } from "./nodes/bookie-accidents.ts";
 import { secondsUntil } from "./nodes/bookie-status.ts";
 import { quorums } from "./nodes/ledger-load.ts";

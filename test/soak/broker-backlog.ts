@@ -10,12 +10,12 @@ import {
   prepareSend,
   queueCount,
 } from "#bench/broker/light-client";
-import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
-import { Processes } from "#bench/servers/processes";
-import { memoryOf } from "#bench/support/process-stats";
-import { retry } from "#bench/support/processes";
 import { requests } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
+import { memoryOf } from "#harness/process-stats";
+import { retry } from "#harness/processes";
+import { type BrokerGroup, startBrokerGroup } from "#harness/servers/broker-group";
+import { Processes } from "#harness/servers/processes";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 
 const [long, short] = [20_000_000, 40_000];

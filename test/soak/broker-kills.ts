@@ -2,10 +2,10 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
-import { Processes } from "#bench/servers/processes";
-import { brokerProxy } from "#bench/servers/roles";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import { type BrokerGroup, startBrokerGroup } from "#harness/servers/broker-group";
+import { Processes } from "#harness/servers/processes";
+import { brokerProxy } from "#harness/servers/roles";
 import { BrokerSender } from "./nodes/broker-sender.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 

@@ -1,18 +1,18 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
-import { Processes } from "#bench/servers/processes";
-import type { Server } from "#bench/servers/server";
-import { otherBuild } from "#bench/support/other-build";
-import { retry } from "#bench/support/processes";
-import { projectRoot } from "#bench/support/project";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import type { Fields, RemotingCommand } from "#core/broker/protocol/remoting";
 import { keptBacklogFormatVersion } from "#core/storage/format/format";
-import { UsageError } from "#prod/base/usage-error";
-import { RemotingClient } from "#prod/broker/remoting-client";
+import { otherBuild } from "#harness/other-build";
+import { retry } from "#harness/processes";
+import { projectRoot } from "#harness/project";
+import { type BrokerGroup, startBrokerGroup } from "#harness/servers/broker-group";
+import { Processes } from "#harness/servers/processes";
+import type { Server } from "#harness/servers/server";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
+import { UsageError } from "#prod/platform/process/usage-error";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
 
 const topic = "upgrade";

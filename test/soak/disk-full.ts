@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
-import { Processes } from "#bench/servers/processes";
-import { SmallDisk } from "#bench/support/small-disk";
-import { LogClient } from "#prod/client/log-client";
+import { type LogGroup, startLogGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
+import { SmallDisk } from "#harness/small-disk";
+import { LogClient } from "#prod/clients/log/log-client";
 import { DiskFullRun } from "./nodes/disk-full-run.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 

@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { startLogGroup } from "#bench/servers/log-group";
-import { Processes } from "#bench/servers/processes";
-import { quantile } from "#bench/support/figures";
+import { quantile } from "#harness/figures";
+import { startLogGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
 import { FailoverRun } from "./nodes/failover-run.ts";
 import type { Failover } from "./nodes/timeline.ts";
 import {

@@ -1,5 +1,5 @@
-import { isInstalled } from "#bench/support/processes";
-import { UsageError } from "#prod/base/usage-error";
+import { isInstalled } from "#harness/processes";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { type Cell, measure, signals } from "./gaps/cell.ts";
 import { jetStream } from "./gaps/jetstream.ts";
 import { ownSystems } from "./gaps/victims.ts";

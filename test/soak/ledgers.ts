@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
-import type { Server } from "#bench/servers/server";
-import { round } from "#bench/support/figures";
-import { cpuSecondsOf, memoryOf } from "#bench/support/process-stats";
+import { round } from "#harness/figures";
+import { cpuSecondsOf, memoryOf } from "#harness/process-stats";
+import type { Server } from "#harness/servers/server";
 import { isAllWell, lackingLedgers, secondsUntil } from "./nodes/bookie-status.ts";
 import { forEach, type LedgerCluster, onLedgerCluster, verifyAll } from "./nodes/on-ledger-cluster.ts";
 import { memorySettleSeconds } from "./support/idle-memory.ts";

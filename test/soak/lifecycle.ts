@@ -1,6 +1,6 @@
-import { startMsMax } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
-import type { Role } from "#prod/base/roles";
+import { retry } from "#harness/processes";
+import { startMsMax } from "#harness/servers/server";
+import type { Role } from "#prod/platform/process/roles";
 import { backUp, destroy, restore } from "./lifecycle/disaster.ts";
 import { Fleet, raftRoles } from "./lifecycle/fleet.ts";
 import {

@@ -1,4 +1,4 @@
-import { UsageError } from "#prod/base/usage-error";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { withProcesses } from "./nodes/on-cluster.ts";
 import { burstCells } from "./overload/burst-cells.ts";
 import { Cell, type CellResult } from "./overload/cell.ts";

@@ -4,10 +4,10 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
-import { freePorts } from "#bench/support/free-ports";
-import { otherBuild } from "#bench/support/other-build";
-import { UsageError } from "#prod/base/usage-error";
+import { freePorts } from "#harness/free-ports";
+import { otherBuild } from "#harness/other-build";
 import { LogClient } from "#prod/index";
+import { UsageError } from "#prod/platform/process/usage-error";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
 
 const thisBuild = path.resolve(import.meta.dirname, "../..");

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
-import { Processes } from "#bench/servers/processes";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import { type BrokerGroup, startBrokerGroup } from "#harness/servers/broker-group";
+import { Processes } from "#harness/servers/processes";
 import { type NewJob, QueueClient } from "#prod/index";
 import { JobChecker } from "./queue/job-checker.ts";
 import { group, keyOf, leaseMs, topic } from "./queue/plan.ts";

@@ -1,7 +1,7 @@
-import type { Processes } from "#bench/servers/processes";
-import type { Server } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
-import { exitCodes } from "#prod/base/exit-codes";
+import { retry } from "#harness/processes";
+import type { Processes } from "#harness/servers/processes";
+import type { Server } from "#harness/servers/server";
+import { exitCodes } from "#prod/platform/process/exit-codes";
 import { withProcesses } from "./nodes/on-cluster.ts";
 import { type ServiceLoad, startLoads } from "./nodes/service-loads.ts";
 import { serviceOfRole, stacks, startStack } from "./nodes/whole-cluster.ts";

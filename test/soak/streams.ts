@@ -1,6 +1,6 @@
-import type { Server } from "#bench/servers/server";
-import { startStreamCluster } from "#bench/servers/stream-cluster";
-import { StreamClient } from "#prod/stream/stream-client";
+import type { Server } from "#harness/servers/server";
+import { startStreamCluster } from "#harness/servers/stream-cluster";
+import { StreamClient } from "#prod/clients/streams/stream-client";
 import { withProcesses } from "./nodes/on-cluster.ts";
 import { type IdleUsage, lostAfterSeconds, type StreamsReport, StreamsRun } from "./nodes/streams-run.ts";
 import { memorySettleSeconds } from "./support/idle-memory.ts";

@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
-import { Processes } from "#bench/servers/processes";
-import type { Server } from "#bench/servers/server";
-import { otherBuild } from "#bench/support/other-build";
-import { UsageError } from "#prod/base/usage-error";
+import { otherBuild } from "#harness/other-build";
+import { type LogGroup, startLogGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
+import type { Server } from "#harness/servers/server";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { waitForConvergence } from "./nodes/convergence.ts";
 import { UpgradeRun } from "./nodes/upgrade-run.ts";
 import type { Progress } from "./support/progress.ts";

@@ -14,28 +14,36 @@ interface Node {
 
 /** The folders of `src/prod`, from the bottom up. Each may import only itself and those before it. */
 const prodLayers = [
-  "base",
+  "platform/process",
   "proto",
-  "ports",
-  "tls",
-  "wire",
-  "metrics",
-  "report",
-  "client",
-  "events",
-  "config",
-  "copy",
-  "grpc",
-  "service",
-  "log",
-  "metadata",
-  "lock",
-  "ledger",
-  "stream",
-  "broker",
-  "queue",
-  "backup",
-  "local",
+  "platform/ports",
+  "platform/tls",
+  "platform/wire",
+  "clients/common",
+  "clients/log",
+  "clients/events",
+  "clients/metadata",
+  "clients/locks",
+  "clients/ledgers",
+  "clients/streams",
+  "clients/queues",
+  "runtime/metrics",
+  "runtime/status",
+  "runtime/config",
+  "runtime/data-directory",
+  "runtime/grpc",
+  "runtime/logging",
+  "runtime/lifecycle",
+  "servers/log",
+  "servers/metadata",
+  "servers/bookie",
+  "servers/write-proxy",
+  "servers/broker",
+  "servers/one-machine",
+  "maintenance/copy-log",
+  "maintenance/ledgers",
+  "maintenance/import-zookeeper",
+  "maintenance/backup",
   "testing",
 ];
 /** The same for `src/cli`. */
@@ -43,7 +51,7 @@ const cliLayers = [
   "command",
   "config",
   "sim",
-  "mutants",
+  "races",
   "log",
   "import",
   "recover",
@@ -169,8 +177,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     // The timeline applies these rules of the report before it truncates a text.
     "src/simulate/keys.ts",
     "src/simulate/databases/sql-text.ts",
-    "src/simulate/recording/exchange.ts",
-    "src/prod/base/platform",
+    "src/simulate/races/recording/exchange.ts",
+    "src/prod/platform/process/platform",
     "src/sim/",
     "src/core/",
     "package:",
@@ -187,14 +195,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "package:",
   ],
   "tools/check/": ["tools/", "src/", "scenarios/", "package:"],
-  "tools/mutants/": ["tools/mutants/", "src/core/", "src/sim/", "src/prod/", "package:"],
-  ...layered("src/cli/", cliLayers, [
-    ...libraries,
-    "src/cli/run-service.ts",
-    "scenarios/",
-    "tools/mutants/",
-    "package:",
-  ]),
+  "tools/mutants/": ["tools/mutants/", "src/", "scenarios/", "package:"],
+  "tools/harness/": ["tools/harness/", "src/core/", "src/prod/", "package:"],
+  ...layered("src/cli/", cliLayers, [...libraries, "src/cli/run-service.ts", "scenarios/", "package:"]),
   "src/cli/": ["src/", "scenarios/", "package:"],
   // They run in a browser.
   "src/explain/browser/": [],
@@ -283,7 +286,7 @@ function resolveSpecifier(from: string, specifier: string): string {
   const own = /^#([a-z]+)\/(.*)$/.exec(specifier);
   if (own === null) return `package:${specifier}`;
   const [, name = "", rest = ""] = own;
-  if (name === "check" || name === "mutants") return `tools/${name}/${rest}`;
+  if (["check", "harness", "mutants"].includes(name)) return `tools/${name}/${rest}`;
   return name === "scenarios" || name === "bench" ? `${name}/${rest}` : `src/${name}/${rest}`;
 }
 

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { nearest } from "#prod/base/suggest";
-import { UsageError } from "#prod/base/usage-error";
+import { nearest } from "#prod/platform/process/suggest";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { costLines } from "../mutants/result.ts";
 import { Cache } from "./cache.ts";
 import { Checkout } from "./checkout.ts";

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { UsageError } from "#prod/base/usage-error";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { type ParseMemo, Tree } from "./tree.ts";
 
 /** A working copy, read once. It consists of the files that Git does not ignore. */

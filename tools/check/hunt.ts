@@ -1,7 +1,7 @@
 import * as path from "node:path";
 import { prodScenarios } from "#cli/sim/prod-scenarios";
-import { ProgressLine } from "#prod/base/progress-line";
-import { inParallel } from "#prod/base/worker-pool";
+import { ProgressLine } from "#prod/platform/process/progress-line";
+import { inParallel } from "#prod/platform/process/worker-pool";
 import { scenarios } from "#scenarios/index";
 import { Cache } from "./cache.ts";
 import { filtered } from "./check.ts";

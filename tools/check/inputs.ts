@@ -55,7 +55,7 @@ export function assetInputs(tree: Tree, declared?: readonly Input[]): Input[] {
     declared?.some((it) => it.startsWith(`code:${prefix}`)) ?? true;
   const assets = tree.paths.filter((file) => {
     if (/\.(ts|md)$|^(test\/mutants|docs|\.ci|\.github)\//.test(file)) return false;
-    if (file.startsWith("bench/peers/")) return imports("bench/support/java.ts");
+    if (file.startsWith("bench/peers/")) return imports("tools/harness/java.ts");
     const suite = /^test\/(backends|e2e|guest|interop|simulate)\//.exec(file)?.[0];
     return suite === undefined || imports(suite);
   });

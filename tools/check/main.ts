@@ -4,8 +4,8 @@ import * as os from "node:os";
 import { Command, Option } from "commander";
 import { type Finish, matching, runActions, wholeNumber } from "#cli/command/commander";
 import { Interrupt } from "#cli/command/interrupt";
-import { exitCodes } from "#prod/base/exit-codes";
-import { UsageError } from "#prod/base/usage-error";
+import { exitCodes } from "#prod/platform/process/exit-codes";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { Check } from "./check.ts";
 import { jobsMax } from "./schedule.ts";
 

@@ -193,7 +193,7 @@ export class Plan {
   }
 
   private mutants(): Step[] {
-    const engine = ["tools/mutants", "src/cli/mutants"].flatMap((folder) => folderInputs(this.tree, folder));
+    const engine = folderInputs(this.tree, "tools/mutants");
     return this.tree.paths.flatMap((file): Step | [] => {
       const name = /^test\/mutants\/([^/]+)\.json$/.exec(file)?.[1];
       if (name === undefined) return [];

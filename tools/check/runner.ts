@@ -3,8 +3,8 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { withVariable } from "#prod/base/platform";
-import { WorkerExit, WorkerProcess } from "#prod/base/worker-pool";
+import { withVariable } from "#prod/platform/process/platform";
+import { WorkerExit, WorkerProcess } from "#prod/platform/process/worker-pool";
 import type { MutantsReport } from "../mutants/result.ts";
 import { runNode } from "../mutants/run-node.ts";
 import type { Checkout } from "./checkout.ts";
@@ -78,8 +78,7 @@ export class Runner {
   async runMutants(names: readonly string[]): Promise<Outcome[]> {
     const only = names.flatMap((name) => ["--only", name]);
     const { stdout, output } = await this.runNode([
-      "dist/cli/quorumlog.js",
-      "mutants",
+      "dist/tools/mutants/main.js",
       "--json",
       "--jobs",
       "1",

@@ -1,8 +1,8 @@
-import { inParallel } from "#prod/base/worker-pool";
+import { inParallel } from "#prod/platform/process/worker-pool";
 import { Runner, type RunnerOptions } from "./runner.ts";
 import { groupName, type Outcome, type Step } from "./step.ts";
 
-/** Tests have this many ranges of ports; see bench/support/free-ports.ts. */
+/** Tests have this many ranges of ports; see tools/harness/free-ports.ts. */
 export const jobsMax = 4;
 const mutantsPerBatch = 12;
 

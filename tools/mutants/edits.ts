@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { UsageError } from "#prod/base/usage-error";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { applyMutant, type Mutant, matches } from "./mutant.ts";
 import { runNode } from "./run-node.ts";
 import { type EditedFile, typeFaults } from "./type-check.ts";

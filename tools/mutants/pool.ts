@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
-import { UsageError } from "#prod/base/usage-error";
-import { inParallel } from "#prod/base/worker-pool";
+import { UsageError } from "#prod/platform/process/usage-error";
+import { inParallel } from "#prod/platform/process/worker-pool";
 import { checkerName } from "#sim/faults/released-names";
 import { editsOf } from "./edits.ts";
 import type { Mutant } from "./mutant.ts";

@@ -1,6 +1,6 @@
 import * as path from "node:path";
-import { limitSignal } from "#prod/base/cpu-limit";
-import { WorkerExit, WorkerPool, WorkerProcess } from "#prod/base/worker-pool";
+import { limitSignal } from "#prod/platform/process/cpu-limit";
+import { WorkerExit, WorkerPool, WorkerProcess } from "#prod/platform/process/worker-pool";
 import type { TrialOutcome, TrialRun } from "./trial.ts";
 
 /** The heap limit keeps a mutant from exhausting the machine's memory. */
@@ -18,7 +18,7 @@ export class Runner {
     this.signal = signal;
     this.pool = new WorkerPool(
       () =>
-        new WorkerProcess(path.join(root, "dist/cli/mutants/child.js"), {
+        new WorkerProcess(path.join(root, "dist/tools/mutants/child.js"), {
           cwd: root,
           // Do not inherit the parent's loaders: the copy runs compiled code.
           execArgv: [`--max-old-space-size=${heapMebibytesMax}`],

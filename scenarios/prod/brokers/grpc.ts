@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MessageView } from "rocketmq-client-nodejs";
 import rocketmq from "rocketmq-client-nodejs";
-import { codes } from "#prod/broker/proxy/grpc-status";
+import { codes } from "#prod/servers/broker/proxy/grpc-status";
 import { portOf, topic } from "./cluster.ts";
 import type { Call, Delivery, Group, History, Send } from "./history.ts";
 

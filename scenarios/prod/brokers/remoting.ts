@@ -2,7 +2,7 @@ import { Admin } from "#cli/mq/admin-client";
 import { sendRequest } from "#cli/mq/messages";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
-import { RemotingClient } from "#prod/broker/remoting-client";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
 import { cluster, nameServers, portOf, queues, topic } from "./cluster.ts";
 import type { History, Send } from "./history.ts";
 

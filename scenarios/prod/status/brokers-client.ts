@@ -1,7 +1,7 @@
 /** The client of `prod-status-brokers`. */
 import { sendRequest } from "#cli/mq/messages";
 import { permissions, requests, responseCodes } from "#core/broker/protocol/codes";
-import { RemotingClient } from "#prod/broker/remoting-client";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
 import { brokers, nameServers, portOf, topic } from "../brokers/cluster.ts";
 import { startProducer } from "../brokers/grpc.ts";
 import { Remoting } from "../brokers/remoting.ts";

@@ -7,7 +7,7 @@ import { Collector } from "#operate/inspect/collect/collector";
 import type { Protocol } from "#operate/inspect/collect/prober";
 import { type Overview, overviewOf } from "#operate/inspect/diagnose/overview";
 import { collectFor, verdictOf } from "#operate/inspect/verdict";
-import { plainAccess } from "#prod/client/cluster-access";
+import { plainAccess } from "#prod/clients/common/cluster-access";
 import type { Simulation } from "#simulate/simulate";
 import { Writers } from "./writers.ts";
 

@@ -1,5 +1,5 @@
 /** The client of `prod-status-log`. */
-import { LogClient } from "#prod/client/log-client";
+import { LogClient } from "#prod/clients/log/log-client";
 import { type Episode, Episodes, type Sim } from "./episodes.ts";
 import { anyOf, combine, groupVictims, hostFaults } from "./faults.ts";
 

@@ -1,10 +1,10 @@
 /** The client of `prod-status-streams`. */
 
 import { parseNamespaceUri } from "#core/stream/namespace-uri";
-import { withMetadata } from "#prod/ledger/cluster-tools";
-import { LedgerClient } from "#prod/ledger/ledger-client";
-import { ensureFormatted, ensureNamespace } from "#prod/stream/provision";
-import { StreamClient } from "#prod/stream/stream-client";
+import { LedgerClient } from "#prod/clients/ledgers/ledger-client";
+import { StreamClient } from "#prod/clients/streams/stream-client";
+import { withMetadata } from "#prod/servers/bookie/cluster-tools";
+import { ensureFormatted, ensureNamespace } from "#prod/servers/write-proxy/provision";
 import { type Episode, Episodes, type Sim } from "./episodes.ts";
 import { anyOf, combine, groupVictims, hostFaults } from "./faults.ts";
 

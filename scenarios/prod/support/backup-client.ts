@@ -1,6 +1,6 @@
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
-import { LogClient } from "#prod/client/log-client";
+import { LogClient } from "#prod/clients/log/log-client";
 import type { Simulation } from "#simulate/simulate";
 import { type Append, History, ignoreFault, type Stored, stored } from "./history.ts";
 

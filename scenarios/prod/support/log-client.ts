@@ -1,6 +1,6 @@
 /** The client of `prod-log`. */
 
-import { LogClient } from "#prod/client/log-client";
+import { LogClient } from "#prod/clients/log/log-client";
 import type { Simulation } from "#simulate/simulate";
 import { type Append, History, ignoreFault, type Stored, stored } from "./history.ts";
 

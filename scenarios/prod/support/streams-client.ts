@@ -3,11 +3,11 @@
 import { LogError } from "#core/base/errors";
 import { type Metadata, MetadataFault } from "#core/io/metadata";
 import { parseNamespaceUri } from "#core/stream/namespace-uri";
-import { withMetadata } from "#prod/ledger/cluster-tools";
-import { LedgerClient } from "#prod/ledger/ledger-client";
-import { ensureFormatted, ensureNamespace } from "#prod/stream/provision";
-import { StreamClient } from "#prod/stream/stream-client";
-import { formatDlsn } from "#prod/stream/stream-input";
+import { LedgerClient } from "#prod/clients/ledgers/ledger-client";
+import { StreamClient } from "#prod/clients/streams/stream-client";
+import { formatDlsn } from "#prod/clients/streams/stream-input";
+import { withMetadata } from "#prod/servers/bookie/cluster-tools";
+import { ensureFormatted, ensureNamespace } from "#prod/servers/write-proxy/provision";
 import type { Simulation } from "#simulate/simulate";
 import { type Append, History, ignoreFault, type Stored, stored } from "./history.ts";
 

@@ -5,12 +5,12 @@ import { freshnessOf, type Manifest, type Retention } from "../../core/backup/ma
 import { isPath } from "../../core/io/znode-path.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { bytesText } from "../../operate/inspect/diagnose/wording.ts";
-import { backUpLedgers } from "../../prod/backup/cluster-source.ts";
-import { withBackup } from "../../prod/backup/directory.ts";
-import { backUpLog } from "../../prod/backup/log-backup.ts";
-import { zkTimeoutMs } from "../../prod/base/defaults.ts";
-import { promisedTask } from "../../prod/base/promised.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { backUpLedgers } from "../../prod/maintenance/backup/cluster-source.ts";
+import { withBackup } from "../../prod/maintenance/backup/directory.ts";
+import { backUpLog } from "../../prod/maintenance/backup/log-backup.ts";
+import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
+import { promisedTask } from "../../prod/platform/process/promised.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { namespaceUri, rootOption, serverList } from "../client/addresses.ts";
 import { withClusterOptions } from "../client/cluster-options.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";

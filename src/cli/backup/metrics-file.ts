@@ -1,7 +1,7 @@
 import fs from "node:fs";
 import path from "node:path";
 import { freshnessOf, type Manifest } from "../../core/backup/manifest.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
 
 const metric = "quorumlog_backup_timestamp_seconds";
 

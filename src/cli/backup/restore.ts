@@ -5,15 +5,19 @@ import type { LedgerContents } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { listed } from "../../operate/inspect/diagnose/wording.ts";
-import { type ClusterTarget, resetLedgers, restoreLedgers } from "../../prod/backup/cluster-target.ts";
-import { withBackup } from "../../prod/backup/directory.ts";
-import type { LogItem } from "../../prod/backup/log-backup.ts";
-import { restoreLog } from "../../prod/backup/log-restore.ts";
-import { zkTimeoutMs } from "../../prod/base/defaults.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { commandAccess } from "../../prod/client/command-access.ts";
-import { groupAdvice, streamAdvice } from "../../prod/copy/saved-positions.ts";
+import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import {
+  type ClusterTarget,
+  resetLedgers,
+  restoreLedgers,
+} from "../../prod/maintenance/backup/cluster-target.ts";
+import { withBackup } from "../../prod/maintenance/backup/directory.ts";
+import type { LogItem } from "../../prod/maintenance/backup/log-backup.ts";
+import { restoreLog } from "../../prod/maintenance/backup/log-restore.ts";
+import { groupAdvice, streamAdvice } from "../../prod/maintenance/copy-log/saved-positions.ts";
+import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { namespaceUri, rootOption, serverList } from "../client/addresses.ts";
 import { withClusterOptions } from "../client/cluster-options.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";

@@ -1,6 +1,10 @@
 import { InvalidArgumentError, Option } from "commander";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { defaultLedgersRoot, defaultMetadata, defaultNamespace } from "../../prod/base/defaults.ts";
+import {
+  defaultLedgersRoot,
+  defaultMetadata,
+  defaultNamespace,
+} from "../../prod/platform/process/defaults.ts";
 import { matching } from "../command/commander.ts";
 
 function isAddress(text: string): boolean {

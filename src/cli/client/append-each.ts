@@ -1,8 +1,8 @@
 import { addAbortSignal } from "node:stream";
 import type { Retry } from "../../core/base/errors.ts";
 import { mebibyte } from "../../core/base/units.ts";
-import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
+import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
 import type { AppendSource } from "../command/client-options.ts";
 import { inputOf, linesOf, readSource } from "../command/entry-source.ts";
 import type { ClientRun } from "./run.ts";

@@ -1,7 +1,11 @@
 import { type Command, Option } from "commander";
-import { readAccess } from "../../prod/client/cluster-access.ts";
-import { type ClusterOptions, clusterTlsValues } from "../../prod/client/cluster-options.ts";
-import { accessVariables, environmentOptions, setCommandAccess } from "../../prod/client/command-access.ts";
+import { readAccess } from "../../prod/clients/common/cluster-access.ts";
+import { type ClusterOptions, clusterTlsValues } from "../../prod/clients/common/cluster-options.ts";
+import {
+  accessVariables,
+  environmentOptions,
+  setCommandAccess,
+} from "../../prod/clients/common/command-access.ts";
 import { type TlsRequest, withTlsOptions } from "../command/client-options.ts";
 
 const flags = {

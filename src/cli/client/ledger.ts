@@ -4,16 +4,16 @@ import { mebibyte } from "../../core/base/units.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
 import { refuseUnfinishedRestore } from "../../core/ledger/metadata/restore-marker.ts";
-import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
-import { zkTimeoutMs } from "../../prod/base/defaults.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { optionsOf } from "../../prod/client/cluster-access.ts";
-import { commandAccess } from "../../prod/client/command-access.ts";
-import { awaited, withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
-import type { CreateLedgerOptions } from "../../prod/ledger/ledger-options.ts";
-import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
-import { ensureFormatted, isFormatted, notFormatted } from "../../prod/stream/provision.ts";
+import { optionsOf } from "../../prod/clients/common/cluster-access.ts";
+import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import { LedgerClient } from "../../prod/clients/ledgers/ledger-client.ts";
+import type { CreateLedgerOptions } from "../../prod/clients/ledgers/ledger-options.ts";
+import { LedgerTools } from "../../prod/maintenance/ledgers/ledger-tools.ts";
+import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
+import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { awaited, withMetadata } from "../../prod/servers/bookie/cluster-tools.ts";
+import { ensureFormatted, isFormatted, notFormatted } from "../../prod/servers/write-proxy/provision.ts";
 import {
   type AppendSource,
   type SourceValues,

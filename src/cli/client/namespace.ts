@@ -1,12 +1,12 @@
 import { Argument, Command, Option } from "commander";
 import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
-import { zkTimeoutMs } from "../../prod/base/defaults.ts";
-import { promisedTask } from "../../prod/base/promised.ts";
-import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { acrossReconnects } from "../../prod/metadata/client/reconnects.ts";
-import { ensureNamespace, isFormatted, notFormatted } from "../../prod/stream/provision.ts";
+import { acrossReconnects } from "../../prod/clients/metadata/reconnects.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
+import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
+import { promisedTask } from "../../prod/platform/process/promised.ts";
+import { withMetadata } from "../../prod/servers/bookie/cluster-tools.ts";
+import { ensureNamespace, isFormatted, notFormatted } from "../../prod/servers/write-proxy/provision.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 import { namespaceOption, namespaceUri, rootOption, serverList } from "./addresses.ts";

@@ -1,5 +1,5 @@
 import Table from "cli-table3";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
 import { dataFields } from "../log/log-output.ts";
 
 /** Data as one line of text, with control characters escaped. */

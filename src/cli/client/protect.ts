@@ -1,11 +1,11 @@
 import { type Command, Option } from "commander";
 import { isMetadataFault } from "../../core/io/metadata.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
-import { zkTimeoutMs } from "../../prod/base/defaults.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { commandAccess } from "../../prod/client/command-access.ts";
-import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { type ProtectCounts, protectTree } from "../../prod/metadata/client/protect-tree.ts";
+import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import { type ProtectCounts, protectTree } from "../../prod/clients/metadata/protect-tree.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
+import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { withMetadata } from "../../prod/servers/bookie/cluster-tools.ts";
 import type { ClientRun } from "./run.ts";
 
 export interface ProtectValues {

@@ -3,12 +3,12 @@ import { compareDlsn, type Dlsn } from "../../core/stream/dlsn.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { recordBytesMax } from "../../core/stream/record.ts";
 import { checkNewName } from "../../core/stream/stream-name.ts";
-import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { optionsOf } from "../../prod/client/cluster-access.ts";
-import { commandAccess } from "../../prod/client/command-access.ts";
+import { optionsOf } from "../../prod/clients/common/cluster-access.ts";
+import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import { StreamClient } from "../../prod/clients/streams/stream-client.ts";
 import { formatDlsn, parseDlsn } from "../../prod/index.ts";
-import { StreamClient } from "../../prod/stream/stream-client.ts";
+import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
 import {
   type AppendSource,
   type SourceValues,

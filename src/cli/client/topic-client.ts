@@ -3,16 +3,16 @@ import type { GroupCounts } from "../../core/broker/consume/group-counts.ts";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { looseJson } from "../../core/broker/protocol/loose-json.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/protocol/remoting.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
-import { clientKeys } from "../../prod/broker/access/client-keys.ts";
+import { RemotingClient } from "../../prod/clients/queues/remoting-client.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
+import { clientKeys } from "../../prod/servers/broker/access/client-keys.ts";
 import {
   type Cluster,
   type OffsetTable,
   type Route,
   rowsOf,
   type TopicRow,
-} from "../../prod/broker/admin-responses.ts";
-import { RemotingClient } from "../../prod/broker/remoting-client.ts";
+} from "../../prod/servers/broker/admin-responses.ts";
 import { readClientTls } from "../command/client-tls.ts";
 import type { ClientRun } from "./run.ts";
 

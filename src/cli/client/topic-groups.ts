@@ -1,7 +1,7 @@
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { clientKeys } from "../../prod/broker/access/client-keys.ts";
-import { sumGroupCounts } from "../../prod/broker/admin-responses.ts";
-import { QueueClient } from "../../prod/queue/queue-client.ts";
+import { QueueClient } from "../../prod/clients/queues/queue-client.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { clientKeys } from "../../prod/servers/broker/access/client-keys.ts";
+import { sumGroupCounts } from "../../prod/servers/broker/admin-responses.ts";
 import { readClientTls } from "../command/client-tls.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { dataFields } from "../log/log-output.ts";

@@ -2,7 +2,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../../core/broker/protocol/message.ts";
 import { messagesBetween, offsetBefore } from "../../core/broker/protocol/offset-gaps.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
 import type { TopicClient, TopicQueue } from "./topic-client.ts";
 
 export interface TopicMessage {

@@ -11,12 +11,12 @@ import {
 } from "../../core/broker/protocol/codes.ts";
 import { propertyOf } from "../../core/broker/protocol/message.ts";
 import { originalTopicOf } from "../../core/broker/state/origins.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
-import { defaultNameServer } from "../../prod/base/defaults.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { retained } from "../../prod/broker/admin-responses.ts";
-import { plainBody } from "../../prod/broker/compression.ts";
-import type { QueueClient } from "../../prod/queue/queue-client.ts";
+import { plainBody } from "../../prod/clients/queues/compression.ts";
+import type { QueueClient } from "../../prod/clients/queues/queue-client.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
+import { defaultNameServer } from "../../prod/platform/process/defaults.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { retained } from "../../prod/servers/broker/admin-responses.ts";
 import {
   type AppendSource,
   type SourceValues,

@@ -1,5 +1,5 @@
-import { settingsOf } from "../../prod/client/tls-options.ts";
-import { readTls, type TlsMaterial } from "../../prod/tls/tls-files.ts";
+import { settingsOf } from "../../prod/clients/common/tls-options.ts";
+import { readTls, type TlsMaterial } from "../../prod/platform/tls/tls-files.ts";
 import type { TlsRequest } from "./client-options.ts";
 
 /** Reads a client's TLS files. @throws LogError bad-configuration, naming the flag or variable. */

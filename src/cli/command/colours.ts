@@ -1,5 +1,5 @@
 import pc from "picocolors";
-import { controlSequence } from "../../prod/base/terminal.ts";
+import { controlSequence } from "../../prod/platform/process/terminal.ts";
 
 const names = ["bold", "dim", "red", "green", "yellow", "cyan"] as const;
 

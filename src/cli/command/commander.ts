@@ -1,5 +1,5 @@
 import { type Command, CommanderError, InvalidArgumentError } from "commander";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
 
 const timeoutMsMax = 24 * 3_600_000;
 

@@ -1,5 +1,5 @@
 import { Argument, Command, type Command as Syntax } from "commander";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
 import { runCommander } from "./commander.ts";
 import type { CommandTable } from "./table.ts";
 

@@ -1,5 +1,5 @@
 import * as readline from "node:readline";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 
 /**
  * Prompts until the answer is yes or no, on a terminal or a pipe.

@@ -1,5 +1,5 @@
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { type DashArguments, type DashOption, describeDashOptions, readDashOptions } from "./options.ts";
 import { runAndReport } from "./report.ts";
 import type { Command } from "./table.ts";

@@ -2,8 +2,8 @@ import * as fs from "node:fs";
 import { Readable } from "node:stream";
 import { entryBodyBytesMax } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { InputError } from "../../prod/base/command-fault.ts";
-import { whyUnreadable } from "../../prod/base/read-file.ts";
+import { InputError } from "../../prod/platform/process/command-fault.ts";
+import { whyUnreadable } from "../../prod/platform/process/read-file.ts";
 import type { AppendSource } from "./client-options.ts";
 
 /**

@@ -1,5 +1,5 @@
 import type { QuorumlogError } from "../../core/base/errors.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
 
 /** The machine-readable error: one line, printed last on standard error. */
 export function errorJson({

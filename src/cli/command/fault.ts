@@ -1,7 +1,7 @@
 import { isFault } from "../../core/io/faults.ts";
-import type { CommandFault } from "../../prod/base/command-fault.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
+import type { CommandFault } from "../../prod/platform/process/command-fault.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
 import { errorJson } from "./error-json.ts";
 
 const unknownAdvice = "The outcome is unknown: check whether the command took effect before you repeat it.";

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { homeVariable, root } from "../../prod/base/invocation.ts";
+import { homeVariable, root } from "../../prod/platform/process/invocation.ts";
 
 /**
  * The directory for `conf`, `pids` and `logs`. An installed package must not use its own: `node_modules` may

@@ -1,4 +1,4 @@
-import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
+import { onStopSignal, stopExitCodes } from "../../prod/runtime/lifecycle/stop-signals.ts";
 
 /** Whether the user asked to stop: Ctrl-C or SIGTERM. */
 export class Interrupt {

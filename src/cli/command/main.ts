@@ -1,7 +1,7 @@
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { guardTerminal } from "../../prod/base/terminal.ts";
-import { dropUnset } from "../../prod/config/environment.ts";
-import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { guardTerminal } from "../../prod/platform/process/terminal.ts";
+import { dropUnset } from "../../prod/runtime/config/environment.ts";
+import { onRotateSignal } from "../../prod/runtime/logging/rotate-signals.ts";
 import { ensureFullWrites, exitOnOutputError, OutputError, outputErrorOf } from "./output-fault.ts";
 import { type CommandTable, dispatch } from "./table.ts";
 

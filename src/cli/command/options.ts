@@ -1,4 +1,4 @@
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 
 /** An option in DistributedLog's style: one dash and a short name, or two and a long one. */
 export interface DashOption {

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { hostMessage } from "../../prod/base/host-error.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { hostMessage } from "../../prod/platform/process/host-error.ts";
 
 /**
  * A command's output could not be written, for example on a full disk. It does not indicate a failure of the

@@ -1,5 +1,5 @@
 import * as fs from "node:fs";
-import { hasVariable } from "../../prod/base/platform.ts";
+import { hasVariable } from "../../prod/platform/process/platform.ts";
 
 /** The variable that marks a daemon's process. A process that reuses its pid does not have it. */
 export const pidFileVariable = "_DLOG_PID_FILE";

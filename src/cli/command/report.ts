@@ -1,9 +1,9 @@
 import { LogError } from "../../core/base/errors.ts";
 import { isFault } from "../../core/io/faults.ts";
 import { denialOf } from "../../core/ledger/denial.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
+import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { isUnavailable } from "./fault.ts";
 import { exitOnOutputError, outputErrorOf } from "./output-fault.ts";
 

@@ -1,7 +1,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { requestStop } from "../../prod/base/platform.ts";
-import type { ServerMessage } from "../../prod/service/server-message.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { requestStop } from "../../prod/platform/process/platform.ts";
+import type { ServerMessage } from "../../prod/runtime/logging/server-message.ts";
 
 export type Started = "started" | { readonly failed: string };
 

@@ -1,4 +1,4 @@
-import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
 
 /** Prints a command's usage, on request or after a usage error. @returns the exit code. */
 export function showUsage(usage: string, args: readonly (string | undefined)[]): number {

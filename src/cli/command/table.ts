@@ -1,7 +1,7 @@
 import type { Command as Syntax } from "commander";
-import { fullVersion } from "../../prod/base/commit.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { suggestion } from "../../prod/base/suggest.ts";
+import { fullVersion } from "../../prod/platform/process/commit.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { suggestion } from "../../prod/platform/process/suggest.ts";
 
 /** Runs a command. It must print its usage for `--help`. @returns the exit code. */
 export type Run = (args: readonly string[]) => Promise<number>;

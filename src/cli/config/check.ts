@@ -1,23 +1,23 @@
 import * as path from "node:path";
 import { Command, Option } from "commander";
 import { LogError } from "../../core/base/errors.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { whyUnreadable } from "../../prod/base/read-file.ts";
-import { type Role, roles } from "../../prod/base/roles.ts";
-import { brokerSettingKeys, loadBrokerSettings } from "../../prod/broker/broker-config.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { whyUnreadable } from "../../prod/platform/process/read-file.ts";
+import { type Role, roles } from "../../prod/platform/process/roles.ts";
+import { readApacheFile } from "../../prod/runtime/config/apache-file.ts";
+import { bookieKeys, loadBookieSettings } from "../../prod/servers/bookie/bookie-config.ts";
+import { brokerSettingKeys, loadBrokerSettings } from "../../prod/servers/broker/broker-config.ts";
 import {
   grpcProxyKeys,
   loadGrpcProxySettings,
   loadNameServerSettings,
   nameServerKeys,
-} from "../../prod/broker/port-config.ts";
-import { readApacheFile } from "../../prod/config/apache-file.ts";
-import { bookieKeys, loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
-import { loadConfig } from "../../prod/log/config.ts";
-import { configKeys } from "../../prod/log/config-keys.ts";
-import { loadZookeeperConfig, metadataKeys } from "../../prod/metadata/zookeeper-config.ts";
-import { loadProxySettings, proxyKeys } from "../../prod/stream/proxy-config.ts";
+} from "../../prod/servers/broker/port-config.ts";
+import { loadConfig } from "../../prod/servers/log/config.ts";
+import { configKeys } from "../../prod/servers/log/config-keys.ts";
+import { loadZookeeperConfig, metadataKeys } from "../../prod/servers/metadata/zookeeper-config.ts";
+import { loadProxySettings, proxyKeys } from "../../prod/servers/write-proxy/proxy-config.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 
 interface Reader {

@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { Command } from "commander";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { hostMessage } from "../../prod/base/host-error.ts";
-import { homeVariable, root } from "../../prod/base/invocation.ts";
-import { quoted } from "../../prod/base/platform.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { hostMessage } from "../../prod/platform/process/host-error.ts";
+import { homeVariable, root } from "../../prod/platform/process/invocation.ts";
+import { quoted } from "../../prod/platform/process/platform.ts";
 import { runCommander } from "../command/commander.ts";
 
 /** Identifies the scripts that this command may replace. */

@@ -1,7 +1,7 @@
 import type { Seed } from "../../operate/inspect/collect/collector.ts";
-import { defaultConsolePort } from "../../prod/base/defaults.ts";
-import { plainAccess } from "../../prod/client/cluster-access.ts";
-import { local } from "../../prod/local/ports.ts";
+import { plainAccess } from "../../prod/clients/common/cluster-access.ts";
+import { defaultConsolePort } from "../../prod/platform/process/defaults.ts";
+import { local } from "../../prod/servers/one-machine/ports.ts";
 import type { DevPorts, StackName } from "./ports.ts";
 
 /**

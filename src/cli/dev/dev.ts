@@ -1,12 +1,12 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { Argument, Command } from "commander";
-import { CommandFault } from "../../prod/base/command-fault.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { commandFrom } from "../../prod/base/invocation.ts";
-import { exportCommand } from "../../prod/base/platform.ts";
-import type { StartServers } from "../../prod/local/local-server.ts";
-import { isFree, local } from "../../prod/local/ports.ts";
+import { CommandFault } from "../../prod/platform/process/command-fault.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { commandFrom } from "../../prod/platform/process/invocation.ts";
+import { exportCommand } from "../../prod/platform/process/platform.ts";
+import type { StartServers } from "../../prod/servers/one-machine/local-server.ts";
+import { isFree, local } from "../../prod/servers/one-machine/ports.ts";
 import {
   metadataAt,
   namespaceAt,
@@ -14,7 +14,7 @@ import {
   startBrokers,
   startLog,
   startStreams,
-} from "../../prod/local/stacks.ts";
+} from "../../prod/servers/one-machine/stacks.ts";
 import { tableText } from "../client/output.ts";
 import { runCommander, wholeNumber } from "../command/commander.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";

@@ -1,13 +1,13 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import { program } from "../../prod/base/invocation.ts";
-import type { Role } from "../../prod/base/roles.ts";
-import { type LocalServer, writeConfig } from "../../prod/local/local-server.ts";
-import { local } from "../../prod/local/ports.ts";
-import { logFileVariable } from "../../prod/service/log-file.ts";
-import { boundVariable, type ServerMessage } from "../../prod/service/server-message.ts";
-import type { ProxyOptions } from "../../prod/stream/proxy-server.ts";
+import { program } from "../../prod/platform/process/invocation.ts";
+import type { Role } from "../../prod/platform/process/roles.ts";
+import { logFileVariable } from "../../prod/runtime/logging/log-file.ts";
+import { boundVariable, type ServerMessage } from "../../prod/runtime/logging/server-message.ts";
+import { type LocalServer, writeConfig } from "../../prod/servers/one-machine/local-server.ts";
+import { local } from "../../prod/servers/one-machine/ports.ts";
+import type { ProxyOptions } from "../../prod/servers/write-proxy/proxy-server.ts";
 import { confFile } from "../command/home.ts";
 import { ServerProcess } from "../command/server-process.ts";
 

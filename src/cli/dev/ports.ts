@@ -1,4 +1,4 @@
-import type { BrokerPorts, LogPorts, StreamPorts } from "../../prod/local/stacks.ts";
+import type { BrokerPorts, LogPorts, StreamPorts } from "../../prod/servers/one-machine/stacks.ts";
 
 export const stackNames = ["log", "streams", "brokers"] as const;
 /** A set of services that `quorumlog dev` starts together. */

@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { hostMessage } from "../../prod/base/host-error.ts";
-import { commandFrom } from "../../prod/base/invocation.ts";
-import { quoted } from "../../prod/base/platform.ts";
+import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { hostMessage } from "../../prod/platform/process/host-error.ts";
+import { commandFrom } from "../../prod/platform/process/invocation.ts";
+import { quoted } from "../../prod/platform/process/platform.ts";
 import { faultExitCode } from "../command/fault.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { LocalServices, type RunningService } from "./local-services.ts";

@@ -8,10 +8,10 @@ import {
   findBinding,
 } from "../../core/stream/binding.ts";
 import { type NamespaceUri, parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { promised, promisedTask } from "../../prod/base/promised.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { createBound } from "../../prod/stream/provision.ts";
+import { promised, promisedTask } from "../../prod/platform/process/promised.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { withMetadata } from "../../prod/servers/bookie/cluster-tools.ts";
+import { createBound } from "../../prod/servers/write-proxy/provision.ts";
 import { confirm } from "../command/confirm.ts";
 import { dashCommands } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";

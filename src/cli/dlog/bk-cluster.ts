@@ -2,16 +2,16 @@ import { LogError } from "../../core/base/errors.ts";
 import { isAbsent } from "../../core/io/current-metadata.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { bookieIds, readBookie } from "../../core/ledger/metadata/registration.ts";
-import { promised, promisedTask } from "../../prod/base/promised.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
+import { promised, promisedTask } from "../../prod/platform/process/promised.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import type { BookieSettings } from "../../prod/servers/bookie/bookie-config.ts";
 import {
   formatBookie,
   formatMetadata,
   holdsData,
   initCluster,
   withMetadata,
-} from "../../prod/ledger/cluster-tools.ts";
+} from "../../prod/servers/bookie/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";

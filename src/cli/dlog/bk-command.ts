@@ -1,7 +1,7 @@
 import { type BookieId, isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import type { BookieSettings } from "../../prod/servers/bookie/bookie-config.ts";
 import type { DashCommand } from "../command/dash-command.ts";
 import type { DashArguments } from "../command/options.ts";
 

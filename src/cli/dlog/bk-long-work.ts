@@ -1,5 +1,5 @@
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { printError } from "../command/report.ts";
 

@@ -8,9 +8,9 @@ import {
   RestoreRecords,
   type RestoreReport,
 } from "../../core/ledger/metadata/restore.ts";
-import { promisedTask } from "../../prod/base/promised.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { restoreCookie, withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { promisedTask } from "../../prod/platform/process/promised.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { restoreCookie, withMetadata } from "../../prod/servers/bookie/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";

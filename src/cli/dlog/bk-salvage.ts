@@ -1,6 +1,6 @@
 import type { SalvageReport } from "../../core/ledger/bookie/salvage/salvage.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
-import { salvageBookie } from "../../prod/ledger/salvage-bookie.ts";
+import { salvageBookie } from "../../prod/maintenance/ledgers/salvage-bookie.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
 import { printError } from "../command/report.ts";
 import { type BkCommand, ledgerIdText } from "./bk-command.ts";
 

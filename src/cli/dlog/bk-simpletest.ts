@@ -1,7 +1,7 @@
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { optionsOf } from "../../prod/client/cluster-access.ts";
-import { commandAccess } from "../../prod/client/command-access.ts";
-import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
+import { optionsOf } from "../../prod/clients/common/cluster-access.ts";
+import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import { LedgerClient } from "../../prod/clients/ledgers/ledger-client.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
 import { write } from "../log/log-output.ts";

@@ -1,6 +1,6 @@
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { setCommandAccess } from "../../prod/client/command-access.ts";
-import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
+import { setCommandAccess } from "../../prod/clients/common/command-access.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { loadBookieSettings } from "../../prod/servers/bookie/bookie-config.ts";
 import { dashCommands } from "../command/dash-command.ts";
 import { type DashOption, describeDashOptions, readDashOptions } from "../command/options.ts";
 import { dispatch } from "../command/table.ts";

@@ -1,5 +1,5 @@
-import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
-import { BookieServer } from "../../prod/ledger/bookie-server.ts";
+import { loadBookieSettings } from "../../prod/servers/bookie/bookie-config.ts";
+import { BookieServer } from "../../prod/servers/bookie/bookie-server.ts";
 import { parseDash, required } from "../command/dash-command.ts";
 import { runService } from "../run-service.ts";
 

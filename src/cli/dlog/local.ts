@@ -1,10 +1,10 @@
 import * as path from "node:path";
-import { defaultLedgersRoot, defaultNamespacePath } from "../../prod/base/defaults.ts";
-import { commandFrom, root } from "../../prod/base/invocation.ts";
-import { quoted } from "../../prod/base/platform.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { local } from "../../prod/local/ports.ts";
-import { namespaceAt, startStreams } from "../../prod/local/stacks.ts";
+import { defaultLedgersRoot, defaultNamespacePath } from "../../prod/platform/process/defaults.ts";
+import { commandFrom, root } from "../../prod/platform/process/invocation.ts";
+import { quoted } from "../../prod/platform/process/platform.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { local } from "../../prod/servers/one-machine/ports.ts";
+import { namespaceAt, startStreams } from "../../prod/servers/one-machine/stacks.ts";
 import { parseDash } from "../command/dash-command.ts";
 import type { DashArguments } from "../command/options.ts";
 import { type LocalServices, serviceOf } from "../dev/local-services.ts";

@@ -4,9 +4,9 @@ import { streamFaultOf } from "../../core/stream/fault.ts";
 import { isStreamName } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
-import { promisedTask } from "../../prod/base/promised.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { StreamCluster } from "../../prod/stream/stream-cluster.ts";
+import { StreamCluster } from "../../prod/clients/streams/stream-cluster.ts";
+import { promisedTask } from "../../prod/platform/process/promised.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import type { DashCommand } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
 

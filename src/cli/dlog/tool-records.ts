@@ -8,9 +8,9 @@ import {
   type ScannedRecord,
   scanStream,
 } from "../../core/stream/stream-scan.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { awaited } from "../../prod/ledger/cluster-tools.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { awaited } from "../../prod/servers/bookie/cluster-tools.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
 import { dataFields, write } from "../log/log-output.ts";

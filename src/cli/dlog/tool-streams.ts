@@ -1,8 +1,8 @@
 import { compareDlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
 import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { countRecords } from "../../core/stream/stream-scan.ts";
-import { promisedTask } from "../../prod/base/promised.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { promisedTask } from "../../prod/platform/process/promised.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { confirm } from "../command/confirm.ts";
 import { printError } from "../command/report.ts";
 import { write } from "../log/log-output.ts";

@@ -1,7 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
-import { defaultNamespace } from "../../prod/base/defaults.ts";
-import { loadProxySettings } from "../../prod/stream/proxy-config.ts";
-import { type ProxyOptions, ProxyServer } from "../../prod/stream/proxy-server.ts";
+import { defaultNamespace } from "../../prod/platform/process/defaults.ts";
+import { loadProxySettings } from "../../prod/servers/write-proxy/proxy-config.ts";
+import { type ProxyOptions, ProxyServer } from "../../prod/servers/write-proxy/proxy-server.ts";
 import { confFile } from "../command/home.ts";
 import { showUsage } from "../command/show-usage.ts";
 import { runService } from "../run-service.ts";

@@ -1,7 +1,7 @@
 import type { Client, Event, Exception, Stat } from "node-zookeeper-client";
 import { createFlags, errors } from "../../core/metadata/codes.ts";
-import { commandAccess, warnOnce } from "../../prod/client/command-access.ts";
-import { type GuardedClient, guardedClient } from "../../prod/metadata/client/guarded-client.ts";
+import { commandAccess, warnOnce } from "../../prod/clients/common/command-access.ts";
+import { type GuardedClient, guardedClient } from "../../prod/clients/metadata/guarded-client.ts";
 
 export type ShellState = "CONNECTING" | "CONNECTED" | "CLOSED";
 /** The library's errors. Its type declarations list more fields than it provides. */

@@ -1,8 +1,8 @@
 import * as readline from "node:readline";
 import { LogError } from "../../core/base/errors.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { unguarded } from "../../prod/base/terminal.ts";
-import { commandAccess } from "../../prod/client/command-access.ts";
+import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { unguarded } from "../../prod/platform/process/terminal.ts";
 import { CommandError, commandNames, helpText, runCommand, type Shell } from "./zk-commands.ts";
 import { ZkSession } from "./zk-session.ts";
 import { wordsOf } from "./zk-words.ts";

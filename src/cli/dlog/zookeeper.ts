@@ -1,5 +1,5 @@
-import { MetadataNode } from "../../prod/metadata/metadata-node.ts";
-import { loadZookeeperConfig } from "../../prod/metadata/zookeeper-config.ts";
+import { MetadataNode } from "../../prod/servers/metadata/metadata-node.ts";
+import { loadZookeeperConfig } from "../../prod/servers/metadata/zookeeper-config.ts";
 import { showUsage } from "../command/show-usage.ts";
 import { runService } from "../run-service.ts";
 

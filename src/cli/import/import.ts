@@ -1,10 +1,10 @@
 import { Command, InvalidArgumentError } from "commander";
 import { LogError } from "../../core/base/errors.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
-import { importZookeeper } from "../../prod/metadata/import/import-zookeeper.ts";
-import { participantsMax } from "../../prod/metadata/server-lines.ts";
+import { importZookeeper } from "../../prod/maintenance/import-zookeeper/import-zookeeper.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
+import { participantsMax } from "../../prod/servers/metadata/server-lines.ts";
 import { type Finish, matching, runActions } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { Interrupt } from "../command/interrupt.ts";

@@ -1,5 +1,5 @@
 import { mebibyte } from "../../core/base/units.ts";
-import type { ImportSummary } from "../../prod/metadata/import/import-zookeeper.ts";
+import type { ImportSummary } from "../../prod/maintenance/import-zookeeper/import-zookeeper.ts";
 
 const digests = {
   matches: "matches ZooKeeper's",

@@ -1,10 +1,10 @@
 import { addAbortSignal, type Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
-import { InputError } from "../../prod/base/command-fault.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
 import type { LogClient } from "../../prod/index.ts";
+import { InputError } from "../../prod/platform/process/command-fault.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
 import type { LogRequest } from "./log-options.ts";
 import { dataFields, isRefusal } from "./log-output.ts";
 

@@ -1,8 +1,8 @@
 import { Command } from "commander";
 import { LogError } from "../../core/base/errors.ts";
 import type { StoredMessage } from "../../core/broker/protocol/message.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { type Comparison, compareCommitLogs } from "../../prod/broker/import/compare-commit-logs.ts";
+import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { type Comparison, compareCommitLogs } from "../../prod/servers/broker/import/compare-commit-logs.ts";
 import { runCommander } from "../command/commander.ts";
 
 const closing = `

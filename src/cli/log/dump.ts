@@ -1,12 +1,12 @@
 import { Command, Option } from "commander";
 import { BackupFault } from "../../core/backup/fault.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { currencyCheck, refuseGap } from "../../prod/backup/dump-source.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { type Backup, makeBackup } from "../../prod/copy/backup.ts";
-import { missingEntries } from "../../prod/copy/missing-entries.ts";
-import { type ReadableLog, readClientEntries } from "../../prod/copy/open-to-read.ts";
-import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
+import { currencyCheck, refuseGap } from "../../prod/maintenance/backup/dump-source.ts";
+import { type Backup, makeBackup } from "../../prod/maintenance/copy-log/backup.ts";
+import { missingEntries } from "../../prod/maintenance/copy-log/missing-entries.ts";
+import { type ReadableLog, readClientEntries } from "../../prod/maintenance/copy-log/open-to-read.ts";
+import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { onStopSignal, stopExitCodes } from "../../prod/runtime/lifecycle/stop-signals.ts";
 import { durationMs, runCommander } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";

@@ -1,10 +1,10 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { InputError } from "../../prod/base/command-fault.ts";
-import { defaultGroup } from "../../prod/base/defaults.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { parseNodes } from "../../prod/base/peer-list.ts";
-import { suggestion } from "../../prod/base/suggest.ts";
-import { batchEntriesMax } from "../../prod/client/append-all.ts";
+import { batchEntriesMax } from "../../prod/clients/common/append-all.ts";
+import type { InputError } from "../../prod/platform/process/command-fault.ts";
+import { defaultGroup } from "../../prod/platform/process/defaults.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { parseNodes } from "../../prod/platform/process/peer-list.ts";
+import { suggestion } from "../../prod/platform/process/suggest.ts";
 import { errorJson } from "../command/error-json.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";
 import { isStream, type LogRequest } from "./log-options.ts";

@@ -1,7 +1,7 @@
 import type { Readable } from "node:stream";
 import { TextDecoder } from "node:util";
 import { entryBodyBytesMax } from "../../core/base/entry.ts";
-import { InputError } from "../../prod/base/command-fault.ts";
+import { InputError } from "../../prod/platform/process/command-fault.ts";
 
 /** In the worst case, a six-character escape for each byte, plus the surrounding JSON. */
 const lineCharsMax = entryBodyBytesMax * 6 + 1_024;

@@ -1,10 +1,10 @@
 import { LogError } from "../../core/base/errors.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { parseNodes } from "../../prod/base/peer-list.ts";
-import { suggestion } from "../../prod/base/suggest.ts";
 import type { LogClient, MemberStatus } from "../../prod/index.ts";
-import { checkServerId, metadataGroup } from "../../prod/metadata/data-directory.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { parseNodes } from "../../prod/platform/process/peer-list.ts";
+import { suggestion } from "../../prod/platform/process/suggest.ts";
+import { checkServerId, metadataGroup } from "../../prod/servers/metadata/data-directory.ts";
 import { readClientTls } from "../command/client-tls.ts";
 import type { LogRequest } from "./log-options.ts";
 import { table, write } from "./log-output.ts";
@@ -38,7 +38,7 @@ export async function members(
 async function printLastKnown({ peers, group, json, tls }: MembersRequest): Promise<void> {
   const [{ Prober }, { plainAccess }] = await Promise.all([
     import("../../operate/inspect/collect/prober.ts"),
-    import("../../prod/client/cluster-access.ts"),
+    import("../../prod/clients/common/cluster-access.ts"),
   ]);
   const access = { ...plainAccess, tls: tls && readClientTls(tls) };
   const prober = new Prober({ access, keys: undefined }, reportMsMax);

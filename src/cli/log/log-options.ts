@@ -1,9 +1,9 @@
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import { type NodeId, nodeId } from "../../core/base/brand.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
-import { defaultGroup, defaultPeers } from "../../prod/base/defaults.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { nodeListAllowed, parseNodes, parsePeers } from "../../prod/base/peer-list.ts";
+import { defaultGroup, defaultPeers } from "../../prod/platform/process/defaults.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { nodeListAllowed, parseNodes, parsePeers } from "../../prod/platform/process/peer-list.ts";
 import {
   type AppendSource,
   type ClientValues,

@@ -1,6 +1,6 @@
 import Table from "cli-table3";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
 import type { LogEntry, NodeStatus } from "../../prod/index.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
 
 type Known = Pick<
   NodeStatus,

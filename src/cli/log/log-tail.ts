@@ -1,7 +1,7 @@
 import { setInterval } from "node:timers/promises";
 import { LogError } from "../../core/base/errors.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
 import type { CallOptions, LogClient } from "../../prod/index.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
 import { entryJson, entryLine, write } from "./log-output.ts";
 
 /** How often a following tail checks that the group is available. */

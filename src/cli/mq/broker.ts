@@ -1,5 +1,5 @@
-import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
-import { BrokerServer } from "../../prod/broker/broker-server.ts";
+import { loadBrokerSettings } from "../../prod/servers/broker/broker-config.ts";
+import { BrokerServer } from "../../prod/servers/broker/broker-server.ts";
 import { parseDash, required } from "../command/dash-command.ts";
 import { runService } from "../run-service.ts";
 

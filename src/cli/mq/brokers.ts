@@ -1,7 +1,7 @@
 import { requests } from "../../core/broker/protocol/codes.ts";
 import type { Fields } from "../../core/broker/protocol/remoting.ts";
 import { fromJson } from "../../core/broker/state/entries.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import {
   type Admin,
   type AdminCommands,

@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { root } from "../../prod/base/invocation.ts";
-import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
+import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { root } from "../../prod/platform/process/invocation.ts";
+import { loadBrokerSettings } from "../../prod/servers/broker/broker-config.ts";
 import { type DaemonSetup, runDaemonAction } from "../command/daemon.ts";
 import { confFile, home } from "../command/home.ts";
 import { showUsage } from "../command/show-usage.ts";

@@ -2,7 +2,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { requests } from "../../core/broker/protocol/codes.ts";
 import type { Fields } from "../../core/broker/protocol/remoting.ts";
 import { toJson } from "../../core/broker/state/entries.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { required } from "../command/dash-command.ts";
 import {
   type Admin,

@@ -11,8 +11,8 @@ import {
 } from "../../core/broker/protocol/message.ts";
 import type { Fields } from "../../core/broker/protocol/remoting.ts";
 import { originalTopicOf } from "../../core/broker/state/origins.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { plainBody } from "../../prod/broker/compression.ts";
+import { plainBody } from "../../prod/clients/queues/compression.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { required } from "../command/dash-command.ts";
 import {
   type Admin,

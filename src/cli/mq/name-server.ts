@@ -1,5 +1,5 @@
-import { NameServerProcess } from "../../prod/broker/name-server.ts";
-import { loadNameServerSettings } from "../../prod/broker/port-config.ts";
+import { NameServerProcess } from "../../prod/servers/broker/name-server.ts";
+import { loadNameServerSettings } from "../../prod/servers/broker/port-config.ts";
 import { parseDash, portOption } from "../command/dash-command.ts";
 import { runService } from "../run-service.ts";
 

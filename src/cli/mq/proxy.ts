@@ -1,6 +1,6 @@
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { loadGrpcProxySettings } from "../../prod/broker/port-config.ts";
-import { GrpcProxyServer } from "../../prod/broker/proxy/grpc-proxy-server.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { loadGrpcProxySettings } from "../../prod/servers/broker/port-config.ts";
+import { GrpcProxyServer } from "../../prod/servers/broker/proxy/grpc-proxy-server.ts";
 import { parseDash, portOption } from "../command/dash-command.ts";
 import { runService } from "../run-service.ts";
 

@@ -1,8 +1,8 @@
 import * as path from "node:path";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { root } from "../../prod/base/invocation.ts";
-import { commandLines } from "../../prod/base/platform.ts";
-import { drainSecondsMax } from "../../prod/config/service-keys.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { root } from "../../prod/platform/process/invocation.ts";
+import { commandLines } from "../../prod/platform/process/platform.ts";
+import { drainSecondsMax } from "../../prod/runtime/config/service-keys.ts";
 import { runAndReport } from "../command/report.ts";
 import { showUsage } from "../command/show-usage.ts";
 import { type Command, dispatch } from "../command/table.ts";

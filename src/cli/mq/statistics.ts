@@ -1,6 +1,6 @@
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { fromJson } from "../../core/broker/state/entries.ts";
-import { backlogOf, type ConsumeStats, rowsOf, sumOf } from "../../prod/broker/admin-responses.ts";
+import { backlogOf, type ConsumeStats, rowsOf, sumOf } from "../../prod/servers/broker/admin-responses.ts";
 import { required } from "../command/dash-command.ts";
 import {
   type Admin,

@@ -12,7 +12,7 @@ import {
   rowsOf,
   sumOf,
   type TopicRow,
-} from "../../prod/broker/admin-responses.ts";
+} from "../../prod/servers/broker/admin-responses.ts";
 import { required } from "../command/dash-command.ts";
 import {
   type Admin,

@@ -1,5 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import { isMoreUpToDate, type RecoverableLog } from "../../prod/copy/new-group.ts";
+import { isMoreUpToDate, type RecoverableLog } from "../../prod/maintenance/copy-log/new-group.ts";
 import { table } from "../log/log-output.ts";
 
 /** A directory that was inspected. */

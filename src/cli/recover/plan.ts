@@ -1,6 +1,6 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { mebibyte } from "../../core/base/units.ts";
-import type { RecoverableLog } from "../../prod/copy/new-group.ts";
+import type { RecoverableLog } from "../../prod/maintenance/copy-log/new-group.ts";
 
 /** What the command is about to do. */
 export interface Plan {

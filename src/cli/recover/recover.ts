@@ -2,10 +2,12 @@ import { Command } from "commander";
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { describeEntries } from "../../core/storage/entry-range.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { type LogSource, logSourceOf } from "../../prod/copy/copy-log.ts";
-import { completedFrom, missingEntries, whyNotReplayable } from "../../prod/copy/missing-entries.ts";
+import { type LogSource, logSourceOf } from "../../prod/maintenance/copy-log/copy-log.ts";
+import {
+  completedFrom,
+  missingEntries,
+  whyNotReplayable,
+} from "../../prod/maintenance/copy-log/missing-entries.ts";
 import {
   finishInterrupted,
   makeNewGroup,
@@ -13,10 +15,12 @@ import {
   type RecoverableLog,
   recoverableLogOf,
   spaceForCopy,
-} from "../../prod/copy/new-group.ts";
-import { openToRead, type ReadableLog } from "../../prod/copy/open-to-read.ts";
-import { groupAdvice } from "../../prod/copy/saved-positions.ts";
-import { metadataGroup, serverNamedIn } from "../../prod/metadata/data-directory.ts";
+} from "../../prod/maintenance/copy-log/new-group.ts";
+import { openToRead, type ReadableLog } from "../../prod/maintenance/copy-log/open-to-read.ts";
+import { groupAdvice } from "../../prod/maintenance/copy-log/saved-positions.ts";
+import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import { metadataGroup, serverNamedIn } from "../../prod/servers/metadata/data-directory.ts";
 import { runCommander } from "../command/commander.ts";
 import { confirm } from "../command/confirm.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";

@@ -1,9 +1,9 @@
 import { dlsnText } from "../../core/stream/dlsn.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { optionsOf } from "../../prod/client/cluster-access.ts";
-import { commandAccess } from "../../prod/client/command-access.ts";
-import { StreamClient } from "../../prod/stream/stream-client.ts";
+import { optionsOf } from "../../prod/clients/common/cluster-access.ts";
+import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import { StreamClient } from "../../prod/clients/streams/stream-client.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { Interrupt } from "../command/interrupt.ts";
 
 /** Prints the records of several streams as they arrive, starting with each stream's last record. */

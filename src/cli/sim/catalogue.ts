@@ -1,6 +1,6 @@
 import { scenarios } from "#scenarios/index";
-import { suggestion } from "../../prod/base/suggest.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { suggestion } from "../../prod/platform/process/suggest.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import type { Scenario } from "../../sim/engine/scenario.ts";
 import { prodScenarios } from "./prod-scenarios.ts";
 

@@ -1,8 +1,8 @@
 import * as fs from "node:fs";
 import { scenarios } from "#scenarios/index";
 import { count } from "../../explain/story/lines.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { byFolder, coverageTable, unexecuted, unexecutedText } from "./coverage-report.ts";

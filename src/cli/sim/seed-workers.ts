@@ -1,5 +1,10 @@
-import { UsageError } from "../../prod/base/usage-error.ts";
-import { inParallel, WorkerExit, WorkerPool, WorkerProcess } from "../../prod/base/worker-pool.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
+import {
+  inParallel,
+  WorkerExit,
+  WorkerPool,
+  WorkerProcess,
+} from "../../prod/platform/process/worker-pool.ts";
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import type { Coverage } from "./file-coverage.ts";

@@ -1,6 +1,6 @@
 /** How `sim-init` and `races` name a service, and report what keeps it from running. */
 import type { Command } from "commander";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import type { Service } from "../../simulate/first-test/probe.ts";
 import type { Obstacle } from "../../simulate/first-test/scan.ts";
 import { findEntry, scriptSettings } from "../../simulate/first-test/start-up.ts";

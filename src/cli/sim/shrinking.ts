@@ -2,7 +2,7 @@ import { assertions } from "../../core/base/assert.ts";
 import { pageSizes } from "../../core/base/page-size.ts";
 import { second } from "../../core/base/units.ts";
 import { propertyOf } from "../../explain/story/properties.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
 import { scenarioOf } from "../../sim/engine/effective.ts";
 import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
 import type { SimRun } from "../../sim/run.ts";

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { failuresDirectory, formatDecisionFile } from "../../explain/decision-file.ts";
 import { propertyOf } from "../../explain/story/properties.ts";
-import { program } from "../../prod/base/invocation.ts";
+import { program } from "../../prod/platform/process/invocation.ts";
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { SimPlan } from "./sim-args.ts";
 import { isModule } from "./simulation.ts";

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import type { SingleBar } from "cli-progress";
-import { unguarded } from "../../prod/base/terminal.ts";
-import { tuneGarbageCollection } from "../../prod/service/garbage-collection.ts";
+import { unguarded } from "../../prod/platform/process/terminal.ts";
+import { tuneGarbageCollection } from "../../prod/runtime/lifecycle/garbage-collection.ts";
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { runInWorkers } from "./seed-workers.ts";

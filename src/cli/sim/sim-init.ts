@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { Command } from "commander";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { hostMessage } from "../../prod/base/host-error.ts";
-import { commandFrom } from "../../prod/base/invocation.ts";
-import { quoted } from "../../prod/base/platform.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { hostMessage } from "../../prod/platform/process/host-error.ts";
+import { commandFrom } from "../../prod/platform/process/invocation.ts";
+import { quoted } from "../../prod/platform/process/platform.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { type Survey, survey } from "../../simulate/first-test/probe.ts";
 import { firstTest, projectRunner } from "../../simulate/first-test/template.ts";
 import { SelfTestError } from "../../simulate/pool.ts";

@@ -1,7 +1,7 @@
 import { count, wrapped } from "../../explain/story/lines.ts";
 import type { Story } from "../../explain/story/story.ts";
-import { simulatorFrom } from "../../prod/base/invocation.ts";
-import { quoted } from "../../prod/base/platform.ts";
+import { simulatorFrom } from "../../prod/platform/process/invocation.ts";
+import { quoted } from "../../prod/platform/process/platform.ts";
 import { scenarioOf } from "../../sim/engine/effective.ts";
 import type { History } from "../../sim/engine/history.ts";
 import type { RunResult, Scenario, Verdict } from "../../sim/engine/scenario.ts";

@@ -1,5 +1,5 @@
 import { Command, CommanderError } from "commander";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { nodeCounts } from "../../sim/engine/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import {

@@ -2,10 +2,10 @@ import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
-import { root } from "../../prod/base/invocation.ts";
-import { quoted } from "../../prod/base/platform.ts";
-import { suggestion } from "../../prod/base/suggest.ts";
-import { UsageError } from "../../prod/base/usage-error.ts";
+import { root } from "../../prod/platform/process/invocation.ts";
+import { quoted } from "../../prod/platform/process/platform.ts";
+import { suggestion } from "../../prod/platform/process/suggest.ts";
+import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import {
   type CreateWorkload,
   nodeCounts,

@@ -3,19 +3,19 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
-import { isHost, joinAddress, splitAddress } from "../../prod/base/address.ts";
-import { defaultPeers } from "../../prod/base/defaults.ts";
-import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import { checkedPeers, parsePeers, peerListAllowed } from "../../prod/base/peer-list.ts";
-import { exportCommand } from "../../prod/base/platform.ts";
+import { isHost, joinAddress, splitAddress } from "../../prod/platform/process/address.ts";
+import { defaultPeers } from "../../prod/platform/process/defaults.ts";
+import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { checkedPeers, parsePeers, peerListAllowed } from "../../prod/platform/process/peer-list.ts";
+import { exportCommand } from "../../prod/platform/process/platform.ts";
 import {
   type ClientCredential,
   type Credential,
   clientNameFault,
   makeCredentials,
-} from "../../prod/tls/credentials.ts";
-import { type LoginFiles, makeLoginFiles } from "../../prod/tls/login-files.ts";
-import { type Action, actions } from "../../prod/tls/tls-identity.ts";
+} from "../../prod/platform/tls/credentials.ts";
+import { type LoginFiles, makeLoginFiles } from "../../prod/platform/tls/login-files.ts";
+import { type Action, actions } from "../../prod/platform/tls/tls-identity.ts";
 import { runCommander } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { table } from "../log/log-output.ts";

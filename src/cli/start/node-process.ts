@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { logFileVariable } from "../../prod/service/log-file.ts";
-import type { ServerMessage } from "../../prod/service/server-message.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { logFileVariable } from "../../prod/runtime/logging/log-file.ts";
+import type { ServerMessage } from "../../prod/runtime/logging/server-message.ts";
 import { ServerProcess, type Started } from "../command/server-process.ts";
 
 /** How long a node that has reported a startup failure may take to exit. */

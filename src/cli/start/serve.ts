@@ -1,6 +1,6 @@
 import { Command, Option } from "commander";
-import { defaultNamespace } from "../../prod/base/defaults.ts";
-import type { Role } from "../../prod/base/roles.ts";
+import { defaultNamespace } from "../../prod/platform/process/defaults.ts";
+import type { Role } from "../../prod/platform/process/roles.ts";
 import { namespaceUri, serverList } from "../client/addresses.ts";
 import { type Finish, runActions, wholeNumber } from "../command/commander.ts";
 import { defaultBasePort, nodeFlagsOf, withNodeOptions } from "./start-options.ts";

@@ -1,15 +1,19 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { hostMessage, isOutOfSpace } from "../../prod/base/host-error.ts";
-import { commandFrom, program } from "../../prod/base/invocation.ts";
-import { killCommand, quoted } from "../../prod/base/platform.ts";
-import { configKeys } from "../../prod/log/config-keys.ts";
-import { type DirectorySetting, directoryFault, makeDirectories } from "../../prod/ports/directory.ts";
-import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
-import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
-import { isPem } from "../../prod/tls/tls-files.ts";
+import {
+  type DirectorySetting,
+  directoryFault,
+  makeDirectories,
+} from "../../prod/platform/ports/directory.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { hostMessage, isOutOfSpace } from "../../prod/platform/process/host-error.ts";
+import { commandFrom, program } from "../../prod/platform/process/invocation.ts";
+import { killCommand, quoted } from "../../prod/platform/process/platform.ts";
+import { isPem } from "../../prod/platform/tls/tls-files.ts";
+import { onStopSignal, stopExitCodes } from "../../prod/runtime/lifecycle/stop-signals.ts";
+import { onRotateSignal } from "../../prod/runtime/logging/rotate-signals.ts";
+import { configKeys } from "../../prod/servers/log/config-keys.ts";
 import type { Started } from "../command/server-process.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { table } from "../log/log-output.ts";

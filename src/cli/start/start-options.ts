@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from "commander";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { configKeys } from "../../prod/log/config-keys.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { configKeys } from "../../prod/servers/log/config-keys.ts";
 import { runCommander } from "../command/commander.ts";
 
 export interface StartRequest {

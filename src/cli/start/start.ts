@@ -1,6 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
-import { exitCodeOf } from "../../prod/base/exit-codes.ts";
-import { notifyParent } from "../../prod/service/server-message.ts";
+import { exitCodeOf } from "../../prod/platform/process/exit-codes.ts";
+import { notifyParent } from "../../prod/runtime/logging/server-message.ts";
 import { parseStart, type StartRequest } from "./start-options.ts";
 
 /** `quorumlog start`: three nodes, or one. @returns the exit code once they have stopped. */
@@ -16,12 +16,12 @@ export async function runStart(name: string, request: StartRequest): Promise<num
       const { startCluster } = await import("./start-cluster.ts");
       return await startCluster(request);
     }
-    const { loadConfig } = await import("../../prod/log/config.ts");
+    const { loadConfig } = await import("../../prod/servers/log/config.ts");
     const config = loadConfig({ file: request.config, environment: process.env, flags: request.flags });
     // Load the server only now, so that a configuration error is reported immediately.
-    const { runNode } = await import("../../prod/log/run-node.ts");
+    const { runNode } = await import("../../prod/servers/log/run-node.ts");
     if (request.program === undefined) return await runNode(config);
-    const { loadProgram } = await import("../../prod/log/load-program.ts");
+    const { loadProgram } = await import("../../prod/servers/log/load-program.ts");
     return await runNode(config, await loadProgram(request.program));
   } catch (error) {
     if (!(error instanceof LogError)) throw error;

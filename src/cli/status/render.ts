@@ -1,7 +1,7 @@
 import type { Overview, ServerRow } from "../../operate/inspect/diagnose/overview.ts";
 import { bytesText, counted, listed } from "../../operate/inspect/diagnose/wording.ts";
 import type { Verdict } from "../../operate/inspect/verdict.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
 import type { Colours } from "../command/colours.ts";
 
 const head = ["NAME", "ADDRESS", "STATE", "VERSION", "UP", "LAG", "DISK"];

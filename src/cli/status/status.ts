@@ -4,9 +4,9 @@ import { Collector, type Sources } from "../../operate/inspect/collect/collector
 import { overviewOf } from "../../operate/inspect/diagnose/overview.ts";
 import { type Snapshot, serversOf } from "../../operate/inspect/snapshot.ts";
 import { collectFor, verdictOf } from "../../operate/inspect/verdict.ts";
-import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
-import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { controlSequence } from "../../prod/base/terminal.ts";
+import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
+import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { controlSequence } from "../../prod/platform/process/terminal.ts";
 import { coloursFor } from "../command/colours.ts";
 import { durationMs, type Finish, runActions } from "../command/commander.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";

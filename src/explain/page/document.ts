@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { root } from "../../prod/base/invocation.ts";
+import { root } from "../../prod/platform/process/invocation.ts";
 import { type FaultSettings, formatKnob, knobPaths, knobs } from "../../sim/faults/settings.ts";
 import { style } from "./style.ts";
 import { escaped } from "./text.ts";

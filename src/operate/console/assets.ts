@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import * as path from "node:path";
-import { root } from "../../prod/base/invocation.ts";
+import { root } from "../../prod/platform/process/invocation.ts";
 import { style } from "./style.ts";
 
 export interface Asset {

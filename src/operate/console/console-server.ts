@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { joinAddress, originOf } from "../../prod/base/address.ts";
-import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
-import { createHttpServer } from "../../prod/base/http-server.ts";
-import { createHttpsServer } from "../../prod/tls/https-server.ts";
+import { joinAddress, originOf } from "../../prod/platform/process/address.ts";
+import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
+import { createHttpServer } from "../../prod/platform/process/http-server.ts";
+import { createHttpsServer } from "../../prod/platform/tls/https-server.ts";
 import type { Sources } from "../inspect/collect/collector.ts";
 import type { TailEvent } from "../page/api.ts";
 import { readAssets } from "./assets.ts";

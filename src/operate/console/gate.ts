@@ -1,8 +1,8 @@
 import { createHash, randomBytes, timingSafeEqual, X509Certificate } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
-import { isLoopback } from "../../prod/base/address.ts";
-import { latest, sourceOf } from "../../prod/base/watched-files.ts";
+import { isLoopback } from "../../prod/platform/process/address.ts";
+import { latest, sourceOf } from "../../prod/platform/process/watched-files.ts";
 import { LoginLimit } from "./login-limit.ts";
 
 export interface Refusal {

@@ -1,5 +1,5 @@
-import type { Role } from "../../prod/base/roles.ts";
-import type { Traffic } from "../../prod/report/report.ts";
+import type { Role } from "../../prod/platform/process/roles.ts";
+import type { Traffic } from "../../prod/runtime/status/report.ts";
 import { leaderOf } from "../inspect/diagnose/condition.ts";
 import type { Overview } from "../inspect/diagnose/overview.ts";
 import { called, capital, groupTitle } from "../inspect/diagnose/wording.ts";

@@ -1,6 +1,6 @@
 import type { Quorums } from "../../core/ledger/client/schedule.ts";
-import type { Role } from "../../prod/base/roles.ts";
-import type { ReportFailure, ServerReport } from "../../prod/report/report.ts";
+import type { Role } from "../../prod/platform/process/roles.ts";
+import type { ReportFailure, ServerReport } from "../../prod/runtime/status/report.ts";
 
 /** The evidence of one round of requests. It holds no conclusions: those are drawn in `diagnose`. */
 export interface Snapshot {

@@ -1,5 +1,5 @@
-import type { Role } from "../../prod/base/roles.ts";
-import { didYouMean } from "../../prod/base/suggest.ts";
+import type { Role } from "../../prod/platform/process/roles.ts";
+import { didYouMean } from "../../prod/platform/process/suggest.ts";
 import type { Collector } from "./collect/collector.ts";
 import { assumptionsFor, obstaclesTo, type Target, targetOf } from "./diagnose/safety.ts";
 import { called, listed } from "./diagnose/wording.ts";

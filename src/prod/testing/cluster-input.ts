@@ -2,8 +2,8 @@ import { inspect } from "node:util";
 import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import { EventStore } from "../../core/events/event-store.ts";
-import { checkedObject, checkKeys } from "../client/client-input.ts";
-import { isApplication } from "../log/load-program.ts";
+import { checkedObject, checkKeys } from "../clients/common/client-input.ts";
+import { isApplication } from "../servers/log/load-program.ts";
 import type { TestClusterOptions, TestService } from "./start-cluster.ts";
 
 export interface ClusterPlan {

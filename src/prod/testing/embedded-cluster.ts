@@ -5,10 +5,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
-import { defaultLedgersRoot } from "../base/defaults.ts";
-import type { Role } from "../base/roles.ts";
-import type { LocalServer } from "../local/local-server.ts";
-import { local } from "../local/ports.ts";
+import { defaultLedgersRoot } from "../platform/process/defaults.ts";
+import type { Role } from "../platform/process/roles.ts";
+import { groupNotReady } from "../runtime/lifecycle/raft-readiness.ts";
+import { makeLogger } from "../runtime/logging/logging.ts";
+import type { QuorumServer } from "../servers/log/server.ts";
+import type { LocalServer } from "../servers/one-machine/local-server.ts";
+import { local } from "../servers/one-machine/ports.ts";
 import {
   type BrokerPorts,
   type LogPorts,
@@ -20,10 +23,7 @@ import {
   startLog,
   startMetadata,
   startStreams,
-} from "../local/stacks.ts";
-import type { QuorumServer } from "../log/server.ts";
-import { makeLogger } from "../service/logging.ts";
-import { groupNotReady } from "../service/raft-readiness.ts";
+} from "../servers/one-machine/stacks.ts";
 import { type ClusterPlan, checkedChoice } from "./cluster-input.ts";
 import { type PortBlock, reservePorts } from "./port-block.ts";
 import { ServerSlot } from "./server-slot.ts";

@@ -4,7 +4,7 @@ import { kibibyte, mebibyte } from "../../core/base/units.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import type { Node } from "../../core/node/node.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
-import { type LocalServer, writeConfig } from "../local/local-server.ts";
+import { type LocalServer, writeConfig } from "../servers/one-machine/local-server.ts";
 
 /** One run of a server in this process. */
 export interface EmbeddedServer {
@@ -39,45 +39,45 @@ export async function embed(
   // Loading a server's code takes longer than starting it, so only the chosen ones are loaded.
   switch (plan.role) {
     case "log": {
-      const { loadConfig } = await import("../log/config.ts");
-      const { QuorumServer } = await import("../log/server.ts");
+      const { loadConfig } = await import("../servers/log/config.ts");
+      const { QuorumServer } = await import("../servers/log/server.ts");
       const config = loadConfig({ file });
       const node = { ...config.node, limits: { ...config.node.limits, ...storeLimits } };
       const server = new QuorumServer({ ...config, node }, logger, application && { application });
       return { server, node: server.node };
     }
     case "metadata": {
-      const { loadZookeeperConfig } = await import("../metadata/zookeeper-config.ts");
-      const { MetadataNode } = await import("../metadata/metadata-node.ts");
+      const { loadZookeeperConfig } = await import("../servers/metadata/zookeeper-config.ts");
+      const { MetadataNode } = await import("../servers/metadata/metadata-node.ts");
       const server = new MetadataNode({ ...loadZookeeperConfig(file, {}), storeLimits }, logger);
       return { server, node: server.raft.node };
     }
     case "bookie": {
-      const { loadBookieSettings } = await import("../ledger/bookie-config.ts");
-      const { BookieServer } = await import("../ledger/bookie-server.ts");
+      const { loadBookieSettings } = await import("../servers/bookie/bookie-config.ts");
+      const { BookieServer } = await import("../servers/bookie/bookie-server.ts");
       return {
         server: new BookieServer({ ...loadBookieSettings(file, false, machine), storeLimits }, logger),
       };
     }
     case "write-proxy": {
-      const { loadProxySettings } = await import("../stream/proxy-config.ts");
-      const { ProxyServer } = await import("../stream/proxy-server.ts");
+      const { loadProxySettings } = await import("../servers/write-proxy/proxy-config.ts");
+      const { ProxyServer } = await import("../servers/write-proxy/proxy-server.ts");
       return { server: new ProxyServer(loadProxySettings(file, {}), plan.options, logger) };
     }
     case "name-server": {
-      const { loadNameServerSettings } = await import("../broker/port-config.ts");
-      const { NameServerProcess } = await import("../broker/name-server.ts");
+      const { loadNameServerSettings } = await import("../servers/broker/port-config.ts");
+      const { NameServerProcess } = await import("../servers/broker/name-server.ts");
       return { server: new NameServerProcess(loadNameServerSettings(file, {}), logger) };
     }
     case "broker": {
-      const { loadBrokerSettings } = await import("../broker/broker-config.ts");
-      const { BrokerServer } = await import("../broker/broker-server.ts");
+      const { loadBrokerSettings } = await import("../servers/broker/broker-config.ts");
+      const { BrokerServer } = await import("../servers/broker/broker-server.ts");
       const server = await BrokerServer.open({ ...loadBrokerSettings(file, machine), storeLimits }, logger);
       return { server, node: server.raft.node };
     }
     case "broker-proxy": {
-      const { loadGrpcProxySettings } = await import("../broker/port-config.ts");
-      const { GrpcProxyServer } = await import("../broker/proxy/grpc-proxy-server.ts");
+      const { loadGrpcProxySettings } = await import("../servers/broker/port-config.ts");
+      const { GrpcProxyServer } = await import("../servers/broker/proxy/grpc-proxy-server.ts");
       return { server: new GrpcProxyServer(loadGrpcProxySettings(file, {}), logger) };
     }
     default:

@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
 import { LogError } from "../../core/base/errors.ts";
-import { isFree, occupy } from "../local/ports.ts";
+import { isFree, occupy } from "../servers/one-machine/ports.ts";
 
 /** Below the ports that Linux, macOS and Windows assign to connections, and below the brokers' default ports. */
 const [portMin, portMax] = [28_000, 30_899] as const;

@@ -1,7 +1,7 @@
 /** The `quorumlog/testing` entry point: real servers in the process of a test. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Application } from "../../core/commitlog/application.ts";
-import type { QuorumServer } from "../log/server.ts";
+import type { QuorumServer } from "../servers/log/server.ts";
 import { checkedClusterOptions } from "./cluster-input.ts";
 import { EmbeddedCluster } from "./embedded-cluster.ts";
 

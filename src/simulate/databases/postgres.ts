@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { hasPosixShell } from "../../prod/base/platform.ts";
+import { hasPosixShell } from "../../prod/platform/process/platform.ts";
 import type { PostgresPlan } from "../guest/databases/postgres/protocol.ts";
 import { isDirectory } from "../mounts.ts";
 import { shortPath } from "../text.ts";

@@ -1,5 +1,5 @@
 import * as path from "node:path";
-import { posixPath } from "../../prod/base/platform.ts";
+import { posixPath } from "../../prod/platform/process/platform.ts";
 import { readManifest } from "./packages.ts";
 import type { Survey } from "./probe.ts";
 

@@ -1,5 +1,5 @@
 import * as path from "node:path";
-import { withVariable } from "../../prod/base/platform.ts";
+import { withVariable } from "../../prod/platform/process/platform.ts";
 import { nameCall, requestedSeed, stemOf } from "../call.ts";
 import { isInspected } from "../debugging.ts";
 import { inTestContext } from "../jest.ts";

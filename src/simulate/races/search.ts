@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { failuresDirectory } from "../../explain/decision-file.ts";
 import { count } from "../../explain/story/lines.ts";
-import { ProgressLine } from "../../prod/base/progress-line.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
 import { withDebugger } from "../debugging.ts";
 import type { RaceProgress } from "../guest/protocol.ts";
 import type { RaceFinding, RaceResult } from "../guest/races/results.ts";

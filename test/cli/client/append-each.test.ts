@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { appendLines } from "#cli/client/append-each";
 import type { ClientRun } from "#cli/client/run";
-import { CommandFault } from "#prod/base/command-fault";
+import { CommandFault } from "#prod/platform/process/command-fault";
 
 const run = { signal: new AbortController().signal } as ClientRun;
 const lines = (count: number) =>

@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { hasExited } from "#prod/base/platform";
+import { hasExited } from "#prod/platform/process/platform";
 import { type Run, run } from "../../e2e/support/run.ts";
 import { needsUnix } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";

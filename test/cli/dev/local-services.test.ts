@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { freePort } from "#bench/support/free-ports";
+import { freePort } from "#harness/free-ports";
+import { Processes } from "#harness/servers/processes";
 
 describe("the local services of `quorumlog dev`", () => {
   it("report why one did not start, and which one exited later @slow", async function () {

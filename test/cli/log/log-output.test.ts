@@ -11,7 +11,7 @@ import {
   unreachableRow,
 } from "#cli/log/log-output";
 import { nodeId } from "#core/base/brand";
-import { escapeControls } from "#prod/base/escape-controls";
+import { escapeControls } from "#prod/platform/process/escape-controls";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { expect } from "chai";
-import { compiledProgram } from "#bench/support/project";
+import { compiledProgram } from "#harness/project";
 import { Program, Refusal } from "#prod/server-exports";
 import { startCluster } from "#prod/testing/start-cluster";
 

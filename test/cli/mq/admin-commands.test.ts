@@ -5,7 +5,7 @@ import { messageCommands } from "#cli/mq/messages";
 import { serverCommands } from "#cli/mq/servers";
 import { statisticsCommands } from "#cli/mq/statistics";
 import { topicCommands } from "#cli/mq/topics";
-import { InProcessCluster } from "../../prod/broker/support/in-process-cluster.ts";
+import { InProcessCluster } from "../../prod/servers/broker/support/in-process-cluster.ts";
 
 const commands = {
   ...groupCommands,

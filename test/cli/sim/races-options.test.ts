@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { repeatCommand } from "#cli/sim/races-options";
-import { quoted } from "#prod/base/platform";
+import { repeatCommand } from "#cli/races/races-options";
+import { quoted } from "#prod/platform/process/platform";
 
 const repeated = (argv, only?) => repeatCommand(argv, only).replace(/^.*? races /, "");
 const typed = (words) => words.map(quoted).join(" ");

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { mostSerious, replayCommand, verdictExitCodes } from "#cli/sim/sim-report";
 import { parseDecisionFile } from "#explain/decision-file";
-import { nearest } from "#prod/base/suggest";
+import { nearest } from "#prod/platform/process/suggest";
 import { calmSettings } from "#sim/faults/settings";
 
 describe("verdicts", () => {

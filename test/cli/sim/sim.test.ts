@@ -265,7 +265,6 @@ describe("quorumlog", () => {
     expect(quorumlog(["--version"]).stdout).to.equal(`${version}${commit && `+${commit}`}\n`);
     const { stdout, code } = quorumlog(["--help"]);
     expect(code).to.equal(0);
-    for (const name of ["sim", "mutants", "start", "log"])
-      expect(stdout).to.match(new RegExp(`^ +${name} `, "m"));
+    for (const name of ["sim", "start", "log"]) expect(stdout).to.match(new RegExp(`^ +${name} `, "m"));
   });
 });

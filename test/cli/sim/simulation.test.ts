@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { simulateSeed } from "#cli/sim/sim-seed";
 import { findSimulation } from "#cli/sim/simulation";
-import { quoted } from "#prod/base/platform";
+import { quoted } from "#prod/platform/process/platform";
 import type { RunResult } from "#sim/engine/scenario";
 import { jsonOf, quorumlog } from "../../e2e/support/run.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";

@@ -3,7 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { codeOfFailure, type NodePlan, NodeProcess } from "#cli/start/node-process";
-import { commandFrom, simulatorFrom } from "#prod/base/invocation";
+import { commandFrom, simulatorFrom } from "#prod/platform/process/invocation";
 import { projectRoot } from "../../support/sources.ts";
 
 const plan: NodePlan = { id: "n0", port: 1, httpPort: 2, data: "d", peers: "p", log: "l" };

@@ -14,7 +14,7 @@ import { commitLogOffsetOf } from "#core/broker/protocol/message";
 import { noBody } from "#core/broker/protocol/remoting";
 import { fromJson, toJson } from "#core/broker/state/entries";
 import { NameServer } from "#core/name-server/name-server";
-import { shortageOf } from "#prod/broker/disk-usage";
+import { shortageOf } from "#prod/servers/broker/disk-usage";
 import { FakeClock } from "../metadata/support/fake-clock.ts";
 import { InProcessBroker } from "./support/own-broker.ts";
 import { RemotingPeer } from "./support/remoting-peer.ts";

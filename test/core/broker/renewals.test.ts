@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import { Renewals } from "#core/broker/client/renewals";
-import { promisedTask } from "#prod/base/promised";
+import { promisedTask } from "#prod/platform/process/promised";
 
 const second = 1_000;
 const minute = 60 * second;

@@ -11,7 +11,7 @@ import {
 } from "#core/broker/protocol/offset-gaps";
 import { isReceipt } from "#core/broker/protocol/request-rules";
 import { restoreEntries } from "#core/broker/state/entries";
-import { backlogOf, retained, rowsOf } from "#prod/broker/admin-responses";
+import { backlogOf, retained, rowsOf } from "#prod/servers/broker/admin-responses";
 import { InProcessBroker } from "./support/own-broker.ts";
 import { bodiesIn, pop } from "./support/shorthands.ts";
 

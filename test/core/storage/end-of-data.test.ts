@@ -2,7 +2,7 @@ import { expect } from "chai";
 import * as fc from "fast-check";
 import { areSharedZeros } from "#core/io/shared-zeros";
 import { endOfData } from "#core/storage/scanner";
-import { ReadBuffers } from "#prod/ports/read-buffers";
+import { ReadBuffers } from "#prod/platform/ports/read-buffers";
 
 describe("the end of data among zeros", () => {
   it("follows the last non-zero byte, at any offset in the buffer", async () => {

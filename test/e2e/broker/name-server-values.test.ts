@@ -1,8 +1,8 @@
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { nameServer } from "#bench/servers/roles";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
-import { RemotingClient } from "#prod/broker/remoting-client";
+import { Processes } from "#harness/servers/processes";
+import { nameServer } from "#harness/servers/roles";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
 
 describe("e2e: the key-value pairs of a name server", function () {
   this.timeout(120_000);

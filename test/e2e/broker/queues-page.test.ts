@@ -2,9 +2,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { startBrokerGroup } from "#bench/servers/broker-group";
-import { Processes } from "#bench/servers/processes";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import { startBrokerGroup } from "#harness/servers/broker-group";
+import { Processes } from "#harness/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
 import { programsOf } from "../support/documents.ts";
 

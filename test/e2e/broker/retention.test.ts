@@ -2,12 +2,12 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { brokers, nameServer } from "#bench/servers/roles";
-import { startAll } from "#bench/servers/server";
-import { freePorts } from "#bench/support/free-ports";
-import { retry } from "#bench/support/processes";
-import { compiledProgram } from "#bench/support/project";
+import { freePorts } from "#harness/free-ports";
+import { retry } from "#harness/processes";
+import { compiledProgram } from "#harness/project";
+import { Processes } from "#harness/servers/processes";
+import { brokers, nameServer } from "#harness/servers/roles";
+import { startAll } from "#harness/servers/server";
 import { QueueClient, Refusal } from "#prod/index";
 import { quorumlog, run } from "../support/run.ts";
 

@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import client from "rocketmq-client-nodejs";
-import { RemotingClient } from "../../../dist/prod/broker/remoting-client.js";
+import { RemotingClient } from "../../../dist/prod/clients/queues/remoting-client.js";
 
 const { Producer, SimpleConsumer } = client;
 const [kills, pids, configurations] = process.argv.slice(2);

@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { brokers, nameServer } from "#bench/servers/roles";
-import { startAll } from "#bench/servers/server";
-import { freePorts } from "#bench/support/free-ports";
-import { retry } from "#bench/support/processes";
+import { freePorts } from "#harness/free-ports";
+import { retry } from "#harness/processes";
+import { Processes } from "#harness/servers/processes";
+import { brokers, nameServer } from "#harness/servers/roles";
+import { startAll } from "#harness/servers/server";
 import { QueueClient, Refusal } from "#prod/index";
 import { quorumlog } from "../support/run.ts";
 

@@ -5,7 +5,7 @@ import { guideShell } from "../support/guide-shell.ts";
 const service = "distributedlog-service";
 /** Leaves a ledger open, as a killed writer would, and prints its id. */
 const openLedger = `
-import { LedgerClient } from "${projectRoot}/dist/prod/index.js";
+import { LedgerClient } from "${projectRoot}//dist/prod/index.js";
 const client = new LedgerClient({ ledgersRoot: "/messaging/bookkeeper/ledgers" });
 const ledger = await client.create();
 await ledger.append("one");

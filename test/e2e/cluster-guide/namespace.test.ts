@@ -7,7 +7,7 @@ const namespace = "distributedlog://127.0.0.1:2181/messaging/distributedlog/myna
 
 /** Writes one record to the stream `s1`. */
 const writer = (uri: string): string => `
-import { StreamClient } from "${projectRoot}/dist/prod/index.js";
+import { StreamClient } from "${projectRoot}//dist/prod/index.js";
 const client = new StreamClient({ namespace: "${uri}" });
 await client.append("s1", "one");
 await client.close();

@@ -8,7 +8,7 @@ const namespace = `distributedlog://127.0.0.1:2181${path}`;
 
 /** Writes 30 records of 400 bytes sequentially, with transaction ids 1000 to 1029. */
 const writer = `
-import { StreamClient } from "${projectRoot}/dist/prod/index.js";
+import { StreamClient } from "${projectRoot}//dist/prod/index.js";
 const client = new StreamClient({ namespace: "${namespace}" });
 for (let n = 0; n < 30; n++)
   await client.append("s", \`record \${n} \`.padEnd(400, "."), { txid: BigInt(1000 + n) });

@@ -4,11 +4,11 @@
 import * as fs from "node:fs";
 import { bookieProtocol, decodeResponse, encodeOutgoingRequest } from "#core/ledger/protocol/frames";
 import { zookeeperProtocol } from "#core/metadata/codes";
-import { Turns } from "#prod/base/turn";
+import { GrpcProxies } from "#prod/clients/streams/grpc-proxies";
 import { LogClient } from "#prod/index";
-import { GrpcProxies } from "#prod/stream/grpc-proxies";
-import { contextOf } from "#prod/tls/tls-context";
-import { WireTcp } from "#prod/wire/wire-tcp";
+import { Turns } from "#prod/platform/process/turn";
+import { contextOf } from "#prod/platform/tls/tls-context";
+import { WireTcp } from "#prod/platform/wire/wire-tcp";
 
 const [directory, ...hosts] = process.argv.slice(2);
 const pem = (name) => fs.readFileSync(`${directory}/${name}.pem`, "utf8");

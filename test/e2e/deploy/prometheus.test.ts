@@ -3,7 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { load } from "js-yaml";
-import { isInstalled } from "#bench/support/processes";
+import { isInstalled } from "#harness/processes";
 import { metricsOfManual } from "../../support/metrics-manual.ts";
 import { skipLoudly } from "../../support/skip.ts";
 import { run } from "../support/run.ts";

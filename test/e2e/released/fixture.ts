@@ -1,5 +1,5 @@
 import * as path from "node:path";
-import type { Processes } from "#bench/servers/processes";
+import type { Processes } from "#harness/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
 import type { SingleServers } from "../support/servers.ts";
 

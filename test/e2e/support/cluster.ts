@@ -1,9 +1,9 @@
 import * as path from "node:path";
-import { logGroup } from "#bench/servers/log-group";
-import { Processes } from "#bench/servers/processes";
-import { startAll } from "#bench/servers/server";
-import type { LogClientOptions } from "#prod/client/client-options";
-import { LogClient } from "#prod/client/log-client";
+import { logGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
+import { startAll } from "#harness/servers/server";
+import type { LogClientOptions } from "#prod/clients/common/client-options";
+import { LogClient } from "#prod/clients/log/log-client";
 import { projectRoot } from "../../support/sources.ts";
 
 /** The compiled command line: what users run. */

@@ -1,7 +1,7 @@
-import { Processes } from "#bench/servers/processes";
-import { addressList, metadataServers } from "#bench/servers/roles";
-import { startAll } from "#bench/servers/server";
-import { metadataLeader } from "#bench/servers/stream-cluster";
+import { Processes } from "#harness/servers/processes";
+import { addressList, metadataServers } from "#harness/servers/roles";
+import { startAll } from "#harness/servers/server";
+import { metadataLeader } from "#harness/servers/stream-cluster";
 
 export type TestEnsemble = Awaited<ReturnType<typeof testEnsemble>>;
 

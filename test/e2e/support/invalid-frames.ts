@@ -1,6 +1,6 @@
 import * as net from "node:net";
 import type { Service } from "#core/io/network";
-import { encodeGreeting } from "#prod/wire/greeting";
+import { encodeGreeting } from "#prod/platform/wire/greeting";
 
 export const services: readonly Service[] = ["peer-control", "peer-bulk", "client"];
 

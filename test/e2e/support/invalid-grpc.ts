@@ -1,5 +1,5 @@
 import * as http2 from "node:http2";
-import { encodeFrames } from "#prod/grpc/frame-codec";
+import { encodeFrames } from "#prod/runtime/grpc/frame-codec";
 
 export const methods: readonly string[] = [
   "Log/Session",

@@ -1,6 +1,6 @@
 import { groupId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
-import type { LogClient } from "#prod/client/log-client";
+import type { LogClient } from "#prod/clients/log/log-client";
 import { internalKey, type KeyedLog, operationsSince } from "#sim/engine/history";
 import { appendOnceFlaw } from "#sim/models/log/checker/client/append-once";
 import { linearizableFlaw } from "#sim/models/log/checker/client/linearizable-log";

@@ -1,11 +1,11 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { Processes } from "#bench/servers/processes";
-import { bookie, brokers, metadataServers, nameServer, writeProxy } from "#bench/servers/roles";
-import type { Server } from "#bench/servers/server";
-import { formatStreamCluster, namespaceAt } from "#bench/servers/stream-cluster";
-import { freePort } from "#bench/support/free-ports";
 import type { RemotingCommand } from "#core/broker/protocol/remoting";
-import type { RemotingClient } from "#prod/broker/remoting-client";
+import { freePort } from "#harness/free-ports";
+import type { Processes } from "#harness/servers/processes";
+import { bookie, brokers, metadataServers, nameServer, writeProxy } from "#harness/servers/roles";
+import type { Server } from "#harness/servers/server";
+import { formatStreamCluster, namespaceAt } from "#harness/servers/stream-cluster";
+import type { RemotingClient } from "#prod/clients/queues/remoting-client";
 
 type Ports = Partial<
   Record<"metadata" | "bookie" | "proxy" | "broker" | "brokerPeer" | "nameServer", number>

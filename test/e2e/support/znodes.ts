@@ -1,11 +1,11 @@
 import { expect } from "chai";
 import { PlainClient, type PlainClientOptions } from "#bench/metadata/plain-client";
-import { retry } from "#bench/support/processes";
 import { digestIdentity } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";
 import { buffer, ustring } from "#core/metadata/jute";
 import { childOf } from "#core/metadata/path";
 import { aclVector, authPacket, paths, pathWatch, stat } from "#core/metadata/records";
+import { retry } from "#harness/processes";
 
 const credentials = new TextEncoder().encode("super:secret");
 /** The line of a configuration file that lets `connectAsSuper` read every znode. */

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
 import { apacheRelease, type RunningSystem, startSystem } from "#bench/metadata/systems";
-import { shortLivedJvm } from "#bench/support/java";
+import { shortLivedJvm } from "#harness/java";
 import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { quorumlog } from "../../e2e/support/run.ts";
 import { freePortRange } from "../../support/free-ports.ts";

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
 import { projectRoot } from "../../support/sources.ts";
 import { AcceptanceProgram } from "./run-checks.ts";
 import { TwoBrokerGroups } from "./two-broker-groups.ts";

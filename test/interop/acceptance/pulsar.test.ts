@@ -1,8 +1,8 @@
 import type { ChildProcess } from "node:child_process";
 import * as path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { writeConfig } from "#bench/support/config-file";
-import { stopOwned } from "#bench/support/processes";
+import { writeConfig } from "#harness/config-file";
+import { stopOwned } from "#harness/processes";
 import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { freePort, freePortRange, freePorts } from "../../support/free-ports.ts";
 import { startBookie } from "../support/bookie-process.ts";

@@ -1,5 +1,5 @@
-import { brokerProxy } from "#bench/servers/roles";
-import { compiledProgram } from "#bench/support/project";
+import { compiledProgram } from "#harness/project";
+import { brokerProxy } from "#harness/servers/roles";
 import { AcceptanceProgram } from "./run-checks.ts";
 import { python } from "./toolchains.ts";
 import { TwoBrokerGroups } from "./two-broker-groups.ts";

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { startBrokerGroup } from "#bench/servers/broker-group";
-import { Processes } from "#bench/servers/processes";
+import { startBrokerGroup } from "#harness/servers/broker-group";
+import { Processes } from "#harness/servers/processes";
 import { AcceptanceProgram } from "./run-checks.ts";
 
 describe("acceptance: RocketMQ's Java client on three brokers @slow", function () {

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import * as readline from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
-import { spawnOwned, stopOwned } from "#bench/support/processes";
+import { spawnOwned, stopOwned } from "#harness/processes";
 import type { TestEnsemble } from "../../e2e/support/ensemble.ts";
 import { java, type Toolchain } from "./toolchains.ts";
 

@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import * as path from "node:path";
 import { promisify } from "node:util";
-import { shortLivedJvm } from "#bench/support/java";
-import { isInstalled } from "#bench/support/processes";
+import { shortLivedJvm } from "#harness/java";
+import { isInstalled } from "#harness/processes";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { requireJava } from "../support/java.ts";

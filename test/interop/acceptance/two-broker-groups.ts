@@ -1,9 +1,9 @@
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { addressList, brokers, nameServer, peerList } from "#bench/servers/roles";
-import { startAll, startMsMax } from "#bench/servers/server";
-import { freePorts } from "#bench/support/free-ports";
-import { retry } from "#bench/support/processes";
+import { freePorts } from "#harness/free-ports";
+import { retry } from "#harness/processes";
+import { Processes } from "#harness/servers/processes";
+import { addressList, brokers, nameServer, peerList } from "#harness/servers/roles";
+import { startAll, startMsMax } from "#harness/servers/server";
 
 /** Two name servers, the group `broker-a` with three members, and `broker-b` with one. Create it in a `describe`. */
 export class TwoBrokerGroups {

@@ -4,7 +4,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
-import { ApacheDriver, type ApacheRecord } from "#bench/servers/apache-driver";
+import { ApacheDriver, type ApacheRecord } from "#harness/servers/apache-driver";
 import { commandsOf } from "../../e2e/support/documents.ts";
 import { run } from "../../e2e/support/run.ts";
 import { freePort, freePortRange } from "../../support/free-ports.ts";

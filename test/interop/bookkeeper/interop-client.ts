@@ -1,5 +1,5 @@
 import { LedgerClient } from "quorumlog";
-import type { ApacheDriver } from "#bench/servers/apache-driver";
+import type { ApacheDriver } from "#harness/servers/apache-driver";
 import type { KillableBookies } from "./killable-bookies.ts";
 
 const password = "secret";

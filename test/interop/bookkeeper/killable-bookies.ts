@@ -1,10 +1,10 @@
 import type { ChildProcess } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { ApacheDriver } from "#bench/servers/apache-driver";
-import { Processes } from "#bench/servers/processes";
-import { startDlogLocal } from "#bench/servers/stream-cluster";
-import { stopOwned } from "#bench/support/processes";
+import { stopOwned } from "#harness/processes";
+import { ApacheDriver } from "#harness/servers/apache-driver";
+import { Processes } from "#harness/servers/processes";
+import { startDlogLocal } from "#harness/servers/stream-cluster";
 import { freePort, freePorts } from "../../support/free-ports.ts";
 import { startBookie } from "../support/bookie-process.ts";
 

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { ApacheDriver } from "#bench/servers/apache-driver";
+import { ApacheDriver } from "#harness/servers/apache-driver";
 import { requireJava } from "../support/java.ts";
 import { apacheClient, type InteropClient, ourClient } from "./interop-client.ts";
 import { apacheBookies, type KillableBookies, ourBookies } from "./killable-bookies.ts";

@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { LedgerClient, StreamClient } from "quorumlog";
-import { ApacheDriver, type ApacheRecord } from "#bench/servers/apache-driver";
-import { Processes } from "#bench/servers/processes";
-import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
+import { ApacheDriver, type ApacheRecord } from "#harness/servers/apache-driver";
+import { Processes } from "#harness/servers/processes";
+import { type DlogLocal, startDlogLocal } from "#harness/servers/stream-cluster";
 import { requireJava } from "../support/java.ts";
 import { sharesLedgers } from "./shared-ledgers.ts";
 

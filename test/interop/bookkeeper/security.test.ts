@@ -1,10 +1,10 @@
 import { X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { ApacheDriver } from "#bench/servers/apache-driver";
-import { promised } from "#prod/base/promised";
-import { LedgerClient } from "#prod/ledger/ledger-client";
-import { distinguishedName } from "#prod/tls/distinguished-name";
+import { ApacheDriver } from "#harness/servers/apache-driver";
+import { LedgerClient } from "#prod/clients/ledgers/ledger-client";
+import { promised } from "#prod/platform/process/promised";
+import { distinguishedName } from "#prod/platform/tls/distinguished-name";
 import { Authority } from "../../prod/support/authority.ts";
 import { SecureCluster } from "../../prod/support/secure-cluster.ts";
 import { freePort } from "../../support/free-ports.ts";

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
-import type { ApacheDriver } from "#bench/servers/apache-driver";
+import type { ApacheDriver } from "#harness/servers/apache-driver";
 
 const password = "secret";
 const small = Array.from({ length: 30 }, (_, n) => `${n}`.padEnd(10, "."));

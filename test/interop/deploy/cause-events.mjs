@@ -1,9 +1,9 @@
 // Causes events in the cluster of deploy/compose.yaml, whose counters have no series until then.
 import assert from "node:assert";
 import { requests } from "../../../dist/core/broker/protocol/codes.js";
-import { RemotingClient } from "../../../dist/prod/broker/remoting-client.js";
+import { RemotingClient } from "../../../dist/prod/clients/queues/remoting-client.js";
 import { LogClient } from "../../../dist/prod/index.js";
-import { sendWord } from "../../../dist/prod/report/exchange.js";
+import { sendWord } from "../../../dist/prod/runtime/status/exchange.js";
 import { BrokerSender } from "../../../dist/soak/nodes/broker-sender.js";
 
 const log = new LogClient({ peers: "log0:40911" });

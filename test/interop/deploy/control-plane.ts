@@ -2,9 +2,9 @@ import { execFile } from "node:child_process";
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import { promisify } from "node:util";
-import type { Processes } from "#bench/servers/processes";
-import { freePorts } from "#bench/support/free-ports";
-import { retry } from "#bench/support/processes";
+import { freePorts } from "#harness/free-ports";
+import { retry } from "#harness/processes";
+import type { Processes } from "#harness/servers/processes";
 import { programPath } from "./programs.ts";
 
 export type Kubectl = (...args: string[]) => Promise<string>;

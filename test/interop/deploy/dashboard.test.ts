@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect } from "chai";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
 import { servers, startCompose, useAllServices } from "../../e2e/deploy/compose.ts";
 import { Containers } from "../../e2e/deploy/containers.ts";
 import { alertRules, deployed, textOf } from "../../e2e/deploy/files.ts";

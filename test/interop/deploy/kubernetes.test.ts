@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import { Processes } from "#harness/servers/processes";
 import { deployed } from "../../e2e/deploy/files.ts";
 import { startControlPlane } from "./control-plane.ts";
 import { needsProgram } from "./programs.ts";

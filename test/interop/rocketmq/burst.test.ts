@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { Processes } from "#bench/servers/processes";
-import { shortLivedJvm } from "#bench/support/java";
+import { shortLivedJvm } from "#harness/java";
+import { Processes } from "#harness/servers/processes";
 import { Hardware } from "#soak/overload/hardware";
 import { startStack } from "#soak/overload/stacks";
 import { openWriter } from "#soak/overload/writers";

@@ -1,4 +1,4 @@
-import { shortLivedJvm } from "#bench/support/java";
+import { shortLivedJvm } from "#harness/java";
 import type { GuideShell } from "../../e2e/support/guide-shell.ts";
 
 /** Apache's Java clients and its `mqadmin`, in the network of a shell. Tests control the clients through `RocketClients.java`. */

@@ -1,9 +1,9 @@
 import { expect } from "chai";
-import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
-import type { Process } from "#bench/servers/process";
-import { Processes } from "#bench/servers/processes";
-import { shortLivedJvm } from "#bench/support/java";
-import { retry } from "#bench/support/processes";
+import { shortLivedJvm } from "#harness/java";
+import { retry } from "#harness/processes";
+import { type BrokerGroup, startBrokerGroup } from "#harness/servers/broker-group";
+import type { Process } from "#harness/servers/process";
+import { Processes } from "#harness/servers/processes";
 import { requireJava } from "../support/java.ts";
 
 const waitMsMax = 180_000;

@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
-import { spawnOwned } from "#bench/support/processes";
-import { compiledProgram } from "#bench/support/project";
+import { spawnOwned } from "#harness/processes";
+import { compiledProgram } from "#harness/project";
 
 /** Starts one of our bookies, and resolves once it serves. Stop it with `stopOwned`. */
 export function startBookie(config: string): Promise<ChildProcess> {

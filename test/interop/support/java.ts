@@ -1,4 +1,4 @@
-import { classPathOf, missingJava } from "#bench/support/java";
+import { classPathOf, missingJava } from "#harness/java";
 import { skipLoudly } from "../../support/skip.ts";
 
 const downloadMsMax = 20 * 60_000;

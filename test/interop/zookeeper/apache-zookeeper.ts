@@ -2,8 +2,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { word } from "#bench/servers/stream-cluster";
-import { shortLivedJvm } from "#bench/support/java";
+import { shortLivedJvm } from "#harness/java";
+import { word } from "#harness/servers/stream-cluster";
 import { freePort } from "../../support/free-ports.ts";
 
 const startMsMax = 60_000;

@@ -1,12 +1,12 @@
 import * as readline from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
-import { word } from "#bench/servers/stream-cluster";
-import { shortLivedJvm } from "#bench/support/java";
-import { spawnOwned, stopOwned } from "#bench/support/processes";
+import { shortLivedJvm } from "#harness/java";
+import { spawnOwned, stopOwned } from "#harness/processes";
+import { word } from "#harness/servers/stream-cluster";
 import { LockClient } from "#prod/index";
 import { startCluster } from "#prod/testing/start-cluster";
-import { failure, lockSuite } from "../../prod/lock/lock.suite.ts";
+import { failure, lockSuite } from "../../prod/clients/locks/lock.suite.ts";
 import { Relay } from "../../prod/support/relay.ts";
 import { freePort } from "../../support/free-ports.ts";
 import { requireJava } from "../support/java.ts";

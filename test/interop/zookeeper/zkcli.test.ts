@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { expect } from "chai";
 import type { Stat } from "node-zookeeper-client";
-import { shortLivedJvm } from "#bench/support/java";
+import { shortLivedJvm } from "#harness/java";
 import { eventually } from "../../e2e/support/cluster.ts";
 import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { call, connected } from "../../e2e/support/zookeeper.ts";

@@ -6,9 +6,9 @@ import { backwards } from "#operate/console/browse/backwards";
 import { BrowserClients } from "#operate/console/browse/clients";
 import { recordsTable, scanLimits } from "#operate/console/browse/records";
 import { pages } from "#operate/console/browse/views";
-import { plainAccess } from "#prod/client/cluster-access";
+import { plainAccess } from "#prod/clients/common/cluster-access";
 import { formatsOf } from "../../../src/operate/page/formats.ts";
-import { InProcessCluster } from "../../prod/broker/support/in-process-cluster.ts";
+import { InProcessCluster } from "../../prod/servers/broker/support/in-process-cluster.ts";
 
 const { signal } = new AbortController();
 

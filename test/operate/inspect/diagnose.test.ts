@@ -5,7 +5,7 @@ import { overviewText } from "#cli/status/render";
 import { overviewOf } from "#operate/inspect/diagnose/overview";
 import type { Snapshot } from "#operate/inspect/snapshot";
 import { verdictOf } from "#operate/inspect/verdict";
-import { parseReport } from "#prod/report/report";
+import { parseReport } from "#prod/runtime/status/report";
 import {
   ailments,
   bookieOf,

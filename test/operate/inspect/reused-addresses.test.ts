@@ -3,7 +3,7 @@ import { collectBrokers } from "#operate/inspect/collect/broker-services";
 import { Collector } from "#operate/inspect/collect/collector";
 import { outcomeOf } from "#operate/inspect/collect/stream-services";
 import { overviewOf } from "#operate/inspect/diagnose/overview";
-import { plainAccess } from "#prod/client/cluster-access";
+import { plainAccess } from "#prod/clients/common/cluster-access";
 import { down, groupOf, serverAt, withRaft } from "./snapshots.ts";
 
 /** Responds from a table of reports by address, without a network. */

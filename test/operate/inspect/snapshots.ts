@@ -7,7 +7,7 @@ import type {
   Server,
   Snapshot,
 } from "#operate/inspect/snapshot";
-import type { RaftReport, ServerReport } from "#prod/report/report";
+import type { RaftReport, ServerReport } from "#prod/runtime/status/report";
 
 export const down: Failure = { kind: "down", why: "it accepts no connections" };
 

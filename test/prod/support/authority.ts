@@ -6,8 +6,8 @@ import {
 } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { type CertificatePlan, type Issuer, makeCertificate } from "#prod/tls/certificate";
-import type { TlsMaterial } from "#prod/tls/tls-files";
+import { type CertificatePlan, type Issuer, makeCertificate } from "#prod/platform/tls/certificate";
+import type { TlsMaterial } from "#prod/platform/tls/tls-files";
 
 export interface Holder {
   readonly certificate: string;

@@ -1,14 +1,14 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "#core/base/errors";
-import { exitCodeOf } from "#prod/base/exit-codes";
-import { loadBrokerSettings } from "#prod/broker/broker-config";
-import { loadGrpcProxySettings, loadNameServerSettings } from "#prod/broker/port-config";
-import type { Environment } from "#prod/config/environment";
-import type { Machine } from "#prod/config/machine";
-import { loadBookieSettings } from "#prod/ledger/bookie-config";
-import { loadZookeeperConfig } from "#prod/metadata/zookeeper-config";
-import { loadProxySettings } from "#prod/stream/proxy-config";
+import { exitCodeOf } from "#prod/platform/process/exit-codes";
+import type { Environment } from "#prod/runtime/config/environment";
+import type { Machine } from "#prod/runtime/config/machine";
+import { loadBookieSettings } from "#prod/servers/bookie/bookie-config";
+import { loadBrokerSettings } from "#prod/servers/broker/broker-config";
+import { loadGrpcProxySettings, loadNameServerSettings } from "#prod/servers/broker/port-config";
+import { loadZookeeperConfig } from "#prod/servers/metadata/zookeeper-config";
+import { loadProxySettings } from "#prod/servers/write-proxy/proxy-config";
 import { durablePath } from "../../support/temporary-directory.ts";
 
 export type Server = "metadata" | "bookie" | "proxy" | "broker" | "nameServer" | "endpoint";

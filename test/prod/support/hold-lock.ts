@@ -1,7 +1,7 @@
 // Locks the given directory, prints the result, and keeps running.
 
-import { collectGarbage } from "#bench/support/garbage";
-import { lockDirectory } from "#prod/ports/lock";
+import { collectGarbage } from "#harness/garbage";
+import { lockDirectory } from "#prod/platform/ports/lock";
 
 lockDirectory(process.argv[2] ?? "").then(
   () => console.log("held"),

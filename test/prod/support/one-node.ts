@@ -2,9 +2,9 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import type { GroupStatus } from "#core/node/status";
-import { loadConfig } from "#prod/log/config";
-import { QuorumServer } from "#prod/log/server";
-import { makeLogger } from "#prod/service/logging";
+import { makeLogger } from "#prod/runtime/logging/logging";
+import { loadConfig } from "#prod/servers/log/config";
+import { QuorumServer } from "#prod/servers/log/server";
 import { freePort } from "../../support/free-ports.ts";
 
 /** A group of one voter in this process, on real sockets and files. */

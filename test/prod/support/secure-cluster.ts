@@ -2,17 +2,17 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { pino } from "pino";
-import { readAccess } from "#prod/client/cluster-access";
-import type { ClusterOptions } from "#prod/client/cluster-options";
-import { loadBookieSettings } from "#prod/ledger/bookie-config";
-import { BookieServer } from "#prod/ledger/bookie-server";
-import { withMetadata } from "#prod/ledger/cluster-tools";
-import type { ZookeeperMetadata } from "#prod/metadata/client/zookeeper-metadata";
-import { MetadataNode } from "#prod/metadata/metadata-node";
-import { loadZookeeperConfig } from "#prod/metadata/zookeeper-config";
-import { ensureFormatted } from "#prod/stream/provision";
-import { makeCredentials } from "#prod/tls/credentials";
-import { type LoginFiles, makeLoginFiles } from "#prod/tls/login-files";
+import { readAccess } from "#prod/clients/common/cluster-access";
+import type { ClusterOptions } from "#prod/clients/common/cluster-options";
+import type { ZookeeperMetadata } from "#prod/clients/metadata/zookeeper-metadata";
+import { makeCredentials } from "#prod/platform/tls/credentials";
+import { type LoginFiles, makeLoginFiles } from "#prod/platform/tls/login-files";
+import { loadBookieSettings } from "#prod/servers/bookie/bookie-config";
+import { BookieServer } from "#prod/servers/bookie/bookie-server";
+import { withMetadata } from "#prod/servers/bookie/cluster-tools";
+import { MetadataNode } from "#prod/servers/metadata/metadata-node";
+import { loadZookeeperConfig } from "#prod/servers/metadata/zookeeper-config";
+import { ensureFormatted } from "#prod/servers/write-proxy/provision";
 import { freePort } from "../../support/free-ports.ts";
 
 /** A metadata server with a plaintext and a TLS port, and bookies, all in this process. */

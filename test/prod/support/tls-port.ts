@@ -7,12 +7,12 @@ import { encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse } from "#core/commitlog/response-codec";
 import type { Listener, Service } from "#core/io/network";
 import { encodeHello } from "#core/node/peers/peer-frame";
-import { Turns } from "#prod/base/turn";
-import { TcpNetwork } from "#prod/service/network";
-import { AccessControl } from "#prod/tls/access-control";
-import { contextOf } from "#prod/tls/tls-context";
-import type { TlsMaterial } from "#prod/tls/tls-files";
-import { type Authorise, authoriseByRole } from "#prod/tls/tls-identity";
+import { Turns } from "#prod/platform/process/turn";
+import { AccessControl } from "#prod/platform/tls/access-control";
+import { contextOf } from "#prod/platform/tls/tls-context";
+import type { TlsMaterial } from "#prod/platform/tls/tls-files";
+import { type Authorise, authoriseByRole } from "#prod/platform/tls/tls-identity";
+import { TcpNetwork } from "#prod/runtime/lifecycle/network";
 import { freePort } from "../../support/free-ports.ts";
 
 const turns = new Turns();

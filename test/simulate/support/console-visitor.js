@@ -3,10 +3,10 @@ import { BrowserClients } from "../../../dist/operate/console/browse/clients.js"
 import { ledgerPage, ledgersPage } from "../../../dist/operate/console/browse/ledgers.js";
 import { streamPage, streamsPage, streamTail } from "../../../dist/operate/console/browse/streams.js";
 import { Collector } from "../../../dist/operate/inspect/collect/collector.js";
-import { plainAccess } from "../../../dist/prod/client/cluster-access.js";
-import { withMetadata } from "../../../dist/prod/ledger/cluster-tools.js";
-import { ensureFormatted, ensureNamespace } from "../../../dist/prod/stream/provision.js";
-import { StreamClient } from "../../../dist/prod/stream/stream-client.js";
+import { plainAccess } from "../../../dist/prod/clients/common/cluster-access.js";
+import { StreamClient } from "../../../dist/prod/clients/streams/stream-client.js";
+import { withMetadata } from "../../../dist/prod/servers/bookie/cluster-tools.js";
+import { ensureFormatted, ensureNamespace } from "../../../dist/prod/servers/write-proxy/provision.js";
 
 const zkServers = "zk1:2181,zk2:2181,zk3:2181";
 const namespace = `distributedlog://${zkServers}/streams`;

@@ -1,5 +1,5 @@
-import { collectGarbage } from "#bench/support/garbage";
 import { LogError } from "#core/base/errors";
+import { collectGarbage } from "#harness/garbage";
 import { allocationBytesBase, allocationTimesInput, type Decoder, inputMsMax } from "./decoder.ts";
 import type { Inputs } from "./inputs.ts";
 

@@ -29,9 +29,9 @@ import {
 import { decodeMessage, encodeMessage } from "#core/raft/codec";
 import type { Message } from "#core/raft/message";
 import { stages } from "#core/storage/format/identity";
-import { decodeFrames, encodeFrames } from "#prod/grpc/frame-codec";
-import { FrameParser } from "#prod/wire/frame-socket";
-import { decodeGreetingResponse, encodeGreetingResponse } from "#prod/wire/greeting";
+import { FrameParser } from "#prod/platform/wire/frame-socket";
+import { decodeGreetingResponse, encodeGreetingResponse } from "#prod/platform/wire/greeting";
+import { decodeFrames, encodeFrames } from "#prod/runtime/grpc/frame-codec";
 import { anyRequest, anyResponse } from "./client-messages.ts";
 import type { Decoder } from "./decoder.ts";
 import { chained, group, hex, index, node, u32, u53 } from "./generators.ts";

@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import * as fc from "fast-check";
-import { checkedPeers } from "#prod/base/peer-list";
-import { loadConfig } from "#prod/log/config";
-import { configKeys } from "#prod/log/config-keys";
+import { checkedPeers } from "#prod/platform/process/peer-list";
+import { loadConfig } from "#prod/servers/log/config";
+import { configKeys } from "#prod/servers/log/config-keys";
 import type { Decoder } from "./decoder.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -1,8 +1,8 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { Process } from "#bench/servers/process";
-import type { Processes } from "#bench/servers/processes";
-import { startMsMax } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import type { Process } from "#harness/servers/process";
+import type { Processes } from "#harness/servers/processes";
+import { startMsMax } from "#harness/servers/server";
 import type { Pace } from "../nodes/load.ts";
 import { ServiceLoad, type Writer } from "../nodes/service-loads.ts";
 

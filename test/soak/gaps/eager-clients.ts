@@ -4,8 +4,8 @@ import { PlainClient, type PlainClientOptions } from "#bench/metadata/plain-clie
 import { requests } from "#core/broker/protocol/codes";
 import { errors, operations } from "#core/metadata/codes";
 import { createRequest } from "#core/metadata/records";
-import { RemotingClient } from "#prod/broker/remoting-client";
-import type { WireTls } from "#prod/wire/wire-tcp";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
+import type { WireTls } from "#prod/platform/wire/wire-tcp";
 import { BrokerSender } from "../nodes/broker-sender.ts";
 import type { Writer } from "../nodes/service-loads.ts";
 

@@ -1,6 +1,6 @@
 import { checkSyncAlways, createStream, NatsClient, spawnServers, throwOnError } from "#bench/peers/nats";
-import type { Process } from "#bench/servers/process";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import type { Process } from "#harness/servers/process";
 import type { System, Victim } from "./cell.ts";
 
 /** Far below the 5 s of NATS's clients, so that a gap is the server's. Each attempt that fails counts as an error. */

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { Processes } from "#bench/servers/processes";
-import type { Server } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import type { Processes } from "#harness/servers/processes";
+import type { Server } from "#harness/servers/server";
 import { type Stack, startStack } from "../nodes/whole-cluster.ts";
 import type { System, Victim } from "./cell.ts";
 import { brokerWriters, logWriters, metadataWriters, streamWriters } from "./writers.ts";

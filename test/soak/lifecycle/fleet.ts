@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { Processes } from "#bench/servers/processes";
-import { ledgersRoot } from "#bench/servers/roles";
-import { localAddress, type Server } from "#bench/servers/server";
-import { freePort } from "#bench/support/free-ports";
-import type { Role } from "#prod/base/roles";
+import { freePort } from "#harness/free-ports";
+import type { Processes } from "#harness/servers/processes";
+import { ledgersRoot } from "#harness/servers/roles";
+import { localAddress, type Server } from "#harness/servers/server";
+import type { Role } from "#prod/platform/process/roles";
 
 export const raftGroups = { log: "default", metadata: "metadata", broker: "group1" } as const;
 export type RaftRole = keyof typeof raftGroups;

@@ -1,9 +1,9 @@
 /** The procedures of docs/MEMBERS.md and docs/SECURITY.md. */
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { localAddress, startMsMax } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
-import type { Role } from "#prod/base/roles";
+import { retry } from "#harness/processes";
+import { localAddress, startMsMax } from "#harness/servers/server";
+import type { Role } from "#prod/platform/process/roles";
 import { type Fleet, idOf, type Member, type RaftRole, raftGroups } from "./fleet.ts";
 
 /** Within this time, servers and clients use a changed file. */

@@ -1,5 +1,5 @@
-import { Abandoned } from "#bench/support/processes";
-import { LogClient } from "#prod/client/log-client";
+import { Abandoned } from "#harness/processes";
+import { LogClient } from "#prod/clients/log/log-client";
 import { Load } from "./load.ts";
 
 export interface Acknowledged {

@@ -2,12 +2,12 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Processes } from "#bench/servers/processes";
-import { type StreamCluster, startStreamCluster } from "#bench/servers/stream-cluster";
-import { memoryOf } from "#bench/support/process-stats";
 import { kibibyte, mebibyte } from "#core/base/units";
-import { StreamClient } from "#prod/stream/stream-client";
-import { formatDlsn } from "#prod/stream/stream-input";
+import { memoryOf } from "#harness/process-stats";
+import type { Processes } from "#harness/servers/processes";
+import { type StreamCluster, startStreamCluster } from "#harness/servers/stream-cluster";
+import { StreamClient } from "#prod/clients/streams/stream-client";
+import { formatDlsn } from "#prod/clients/streams/stream-input";
 import type { Progress } from "../support/progress.ts";
 
 export interface BackupSize {

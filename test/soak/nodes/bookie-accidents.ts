@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Server } from "#bench/servers/server";
-import type { StreamCluster } from "#bench/servers/stream-cluster";
-import { SmallDisk } from "#bench/support/small-disk";
+import type { Server } from "#harness/servers/server";
+import type { StreamCluster } from "#harness/servers/stream-cluster";
+import { SmallDisk } from "#harness/small-disk";
 import type { Progress } from "../support/progress.ts";
 import { isAllWell, secondsUntil } from "./bookie-status.ts";
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { Server } from "#bench/servers/server";
-import { round } from "#bench/support/figures";
+import { round } from "#harness/figures";
+import type { Server } from "#harness/servers/server";
 import type { Progress } from "../support/progress.ts";
 
 const waitSecondsMax = 1_800;

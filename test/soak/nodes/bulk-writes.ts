@@ -1,16 +1,16 @@
 import * as fs from "node:fs";
-import { registeredBrokers } from "#bench/servers/broker-group";
-import type { Processes } from "#bench/servers/processes";
-import { ledgersRoot } from "#bench/servers/roles";
-import type { Server } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
 import { requests } from "#core/broker/protocol/codes";
 import { anyVersion } from "#core/io/metadata";
+import { retry } from "#harness/processes";
+import { registeredBrokers } from "#harness/servers/broker-group";
+import type { Processes } from "#harness/servers/processes";
+import { ledgersRoot } from "#harness/servers/roles";
+import type { Server } from "#harness/servers/server";
 import { MetadataSession } from "#operate/inspect/collect/metadata-session";
-import { promised } from "#prod/base/promised";
-import { RemotingClient } from "#prod/broker/remoting-client";
-import { plainAccess } from "#prod/client/cluster-access";
+import { plainAccess } from "#prod/clients/common/cluster-access";
+import { RemotingClient } from "#prod/clients/queues/remoting-client";
 import { LedgerClient } from "#prod/index";
+import { promised } from "#prod/platform/process/promised";
 import type { Stack } from "./whole-cluster.ts";
 
 const block = new Uint8Array(500_000).fill(120);

@@ -1,4 +1,4 @@
-import type { OtherBuild } from "#bench/support/other-build";
+import type { OtherBuild } from "#harness/other-build";
 
 /** Together they exceed the requests that a bookie takes from one connection at a time. */
 const ledgerCount = 2;

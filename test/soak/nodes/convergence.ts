@@ -1,5 +1,5 @@
-import type { LogGroup } from "#bench/servers/log-group";
-import { retry } from "#bench/support/processes";
+import { retry } from "#harness/processes";
+import type { LogGroup } from "#harness/servers/log-group";
 
 const healMsMax = 120_000;
 /** Entries that a follower may be behind and still count as caught up, under load. */

@@ -1,7 +1,7 @@
-import { isLeader, type LogGroup } from "#bench/servers/log-group";
-import type { Server } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
-import type { LogClient } from "#prod/client/log-client";
+import { retry } from "#harness/processes";
+import { isLeader, type LogGroup } from "#harness/servers/log-group";
+import type { Server } from "#harness/servers/server";
+import type { LogClient } from "#prod/clients/log/log-client";
 import type { Progress } from "../support/progress.ts";
 import type { SoakFailure } from "../support/soak.ts";
 

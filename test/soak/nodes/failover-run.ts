@@ -1,5 +1,5 @@
-import type { LogGroup } from "#bench/servers/log-group";
-import type { Server } from "#bench/servers/server";
+import type { LogGroup } from "#harness/servers/log-group";
+import type { Server } from "#harness/servers/server";
 import type { Progress } from "../support/progress.ts";
 import { AckLoad, pause, wallMs } from "./ack-load.ts";
 import { waitForConvergence } from "./convergence.ts";

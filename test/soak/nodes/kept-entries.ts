@@ -1,5 +1,5 @@
-import type { Server } from "#bench/servers/server";
-import { readClientEntries } from "#prod/copy/open-to-read";
+import type { Server } from "#harness/servers/server";
+import { readClientEntries } from "#prod/maintenance/copy-log/open-to-read";
 import { type NumberedLoad, NumberedVerifier } from "./numbered-load.ts";
 
 /** Reads all entries that a stopped node retains, and compares them with the acknowledged appends. */

@@ -6,8 +6,8 @@ import { fragmentOf } from "#core/ledger/metadata/ledger-metadata";
 import { decodeEntry } from "#core/ledger/protocol/entry";
 import { callBookie } from "#core/ledger/repair/copies";
 import { keysOf } from "#core/ledger/repair/ledger-repair";
-import type { LedgerClient } from "#prod/ledger/ledger-client";
-import type { LedgerTools } from "#prod/ledger/ledger-tools";
+import type { LedgerClient } from "#prod/clients/ledgers/ledger-client";
+import type { LedgerTools } from "#prod/maintenance/ledgers/ledger-tools";
 
 /** The quorums of DistributedLog, of Pulsar, and of a striped ledger. */
 export const quorums: readonly { ensembleSize: number; writeQuorumSize: number; ackQuorumSize: number }[] = [

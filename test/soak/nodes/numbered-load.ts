@@ -1,5 +1,5 @@
-import type { LogEntry } from "#prod/client/client-options";
-import type { LogClient } from "#prod/client/log-client";
+import type { LogEntry } from "#prod/clients/common/client-options";
+import type { LogClient } from "#prod/clients/log/log-client";
 import { Load } from "./load.ts";
 
 /** The writer and the number of an entry. */

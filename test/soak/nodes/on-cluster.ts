@@ -1,5 +1,5 @@
-import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
-import { Processes } from "#bench/servers/processes";
+import { type LogGroup, startLogGroup } from "#harness/servers/log-group";
+import { Processes } from "#harness/servers/processes";
 import type { SoakContext } from "../support/soak.ts";
 
 export interface OnCluster {

@@ -1,6 +1,6 @@
-import { type StreamCluster, startStreamCluster } from "#bench/servers/stream-cluster";
-import { LedgerClient } from "#prod/ledger/ledger-client";
-import { LedgerTools } from "#prod/ledger/ledger-tools";
+import { type StreamCluster, startStreamCluster } from "#harness/servers/stream-cluster";
+import { LedgerClient } from "#prod/clients/ledgers/ledger-client";
+import { LedgerTools } from "#prod/maintenance/ledgers/ledger-tools";
 import type { Progress } from "../support/progress.ts";
 import type { SoakContext } from "../support/soak.ts";
 import { LedgerLoad } from "./ledger-load.ts";

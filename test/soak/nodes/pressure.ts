@@ -1,8 +1,8 @@
-import type { LogGroup } from "#bench/servers/log-group";
-import type { Server } from "#bench/servers/server";
-import { memoryOf } from "#bench/support/process-stats";
-import { retry } from "#bench/support/processes";
-import type { LogClient } from "#prod/client/log-client";
+import { memoryOf } from "#harness/process-stats";
+import { retry } from "#harness/processes";
+import type { LogGroup } from "#harness/servers/log-group";
+import type { Server } from "#harness/servers/server";
+import type { LogClient } from "#prod/clients/log/log-client";
 import type { Progress } from "../support/progress.ts";
 import { type AckLoad, pause } from "./ack-load.ts";
 import { RawClient } from "./raw-client.ts";

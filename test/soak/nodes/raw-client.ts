@@ -3,10 +3,10 @@ import { groupId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
 import { type ClientRequest, clientVersionMax, clientVersionMin } from "#core/commitlog/protocol";
 import { encodeRequest } from "#core/commitlog/request-codec";
-import { splitAddress } from "#prod/base/address";
-import { FrameParser, SocketDuplex } from "#prod/wire/frame-socket";
-import { outgoing } from "#prod/wire/frame-stream";
-import { encodeGreeting, greetingBytes } from "#prod/wire/greeting";
+import { splitAddress } from "#prod/platform/process/address";
+import { FrameParser, SocketDuplex } from "#prod/platform/wire/frame-socket";
+import { outgoing } from "#prod/platform/wire/frame-stream";
+import { encodeGreeting, greetingBytes } from "#prod/platform/wire/greeting";
 
 /** A bare client connection. It sends the handshake, and optionally reads the responses. */
 export class RawClient {

@@ -1,12 +1,12 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { LogGroup } from "#bench/servers/log-group";
-import type { Server } from "#bench/servers/server";
-import { memoryOf } from "#bench/support/process-stats";
-import { retry } from "#bench/support/processes";
 import { segmentName } from "#core/storage/format/segment";
-import { LogClient } from "#prod/client/log-client";
-import { groupDirectory } from "#prod/log/config";
+import { memoryOf } from "#harness/process-stats";
+import { retry } from "#harness/processes";
+import type { LogGroup } from "#harness/servers/log-group";
+import type { Server } from "#harness/servers/server";
+import { LogClient } from "#prod/clients/log/log-client";
+import { groupDirectory } from "#prod/servers/log/config";
 import type { Progress } from "../support/progress.ts";
 import { pause, wallMs } from "./ack-load.ts";
 

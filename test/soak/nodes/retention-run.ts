@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { LogGroup } from "#bench/servers/log-group";
-import type { Server } from "#bench/servers/server";
-import { retry } from "#bench/support/processes";
-import { LogClient } from "#prod/client/log-client";
+import { retry } from "#harness/processes";
+import type { LogGroup } from "#harness/servers/log-group";
+import type { Server } from "#harness/servers/server";
+import { LogClient } from "#prod/clients/log/log-client";
 import type { Progress } from "../support/progress.ts";
 import { pause } from "./ack-load.ts";
 import { waitForConvergence } from "./convergence.ts";

@@ -1,9 +1,9 @@
-import type { Processes } from "#bench/servers/processes";
-import { ledgersRoot } from "#bench/servers/roles";
+import type { Processes } from "#harness/servers/processes";
+import { ledgersRoot } from "#harness/servers/roles";
 import { MetadataSession } from "#operate/inspect/collect/metadata-session";
-import { promised } from "#prod/base/promised";
-import { plainAccess } from "#prod/client/cluster-access";
+import { plainAccess } from "#prod/clients/common/cluster-access";
 import * as ownClients from "#prod/index";
+import { promised } from "#prod/platform/process/promised";
 import { BrokerSender } from "./broker-sender.ts";
 import { Load, type Pace } from "./load.ts";
 import type { Stack } from "./whole-cluster.ts";

@@ -1,5 +1,5 @@
-import { StreamClient } from "#prod/stream/stream-client";
-import { formatDlsn } from "#prod/stream/stream-input";
+import { StreamClient } from "#prod/clients/streams/stream-client";
+import { formatDlsn } from "#prod/clients/streams/stream-input";
 import { Load } from "./load.ts";
 
 /** Each client keeps this many appends in flight. */

@@ -1,9 +1,9 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { Server } from "#bench/servers/server";
-import type { StreamCluster } from "#bench/servers/stream-cluster";
-import { round } from "#bench/support/figures";
-import { cpuSecondsOf, memoryOf } from "#bench/support/process-stats";
-import type { StreamClient } from "#prod/stream/stream-client";
+import { round } from "#harness/figures";
+import { cpuSecondsOf, memoryOf } from "#harness/process-stats";
+import type { Server } from "#harness/servers/server";
+import type { StreamCluster } from "#harness/servers/stream-cluster";
+import type { StreamClient } from "#prod/clients/streams/stream-client";
 import type { Progress } from "../support/progress.ts";
 
 export const lostAfterSeconds = 5;

@@ -1,4 +1,4 @@
-import type { Server } from "#bench/servers/server";
+import type { Server } from "#harness/servers/server";
 import type { Acknowledged } from "./ack-load.ts";
 
 /** The phases of a failover in milliseconds. They add up to `total`. */

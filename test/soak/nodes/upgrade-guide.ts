@@ -3,11 +3,11 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import * as readline from "node:readline";
 import type { Readable } from "node:stream";
-import type { Processes } from "#bench/servers/processes";
-import { addressList } from "#bench/servers/roles";
-import type { Server } from "#bench/servers/server";
-import { spawnOwned } from "#bench/support/processes";
-import { compiledProgram, projectRoot } from "#bench/support/project";
+import { spawnOwned } from "#harness/processes";
+import { compiledProgram, projectRoot } from "#harness/project";
+import type { Processes } from "#harness/servers/processes";
+import { addressList } from "#harness/servers/roles";
+import type { Server } from "#harness/servers/server";
 
 export type Section = "Upgrade" | "Roll back" | "Finalize";
 export type Restart = (server: Server, version: string, hold: string) => Promise<void>;

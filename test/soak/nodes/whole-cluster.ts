@@ -1,9 +1,9 @@
-import { logGroup } from "#bench/servers/log-group";
-import type { Processes } from "#bench/servers/processes";
-import { addressList, bookie, brokerProxy, brokers, nameServer, writeProxy } from "#bench/servers/roles";
-import { type Server, startAll } from "#bench/servers/server";
-import { startStreamCluster } from "#bench/servers/stream-cluster";
-import { freePorts } from "#bench/support/free-ports";
+import { freePorts } from "#harness/free-ports";
+import { logGroup } from "#harness/servers/log-group";
+import type { Processes } from "#harness/servers/processes";
+import { addressList, bookie, brokerProxy, brokers, nameServer, writeProxy } from "#harness/servers/roles";
+import { type Server, startAll } from "#harness/servers/server";
+import { startStreamCluster } from "#harness/servers/stream-cluster";
 
 export type Stack = "log" | "streams" | "brokers";
 export const stacks: readonly { readonly name: Stack }[] = [

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { Abandoned } from "#bench/support/processes";
+import { Abandoned } from "#harness/processes";
 
 /** The speed of a slow link and of a slow disk. */
 export const slowBytesPerSecond = 1_250_000;

@@ -1,11 +1,11 @@
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import type { Process } from "#bench/servers/process";
-import type { Processes } from "#bench/servers/processes";
-import { Server } from "#bench/servers/server";
-import { memoryOf } from "#bench/support/process-stats";
-import { Abandoned, retry } from "#bench/support/processes";
+import { memoryOf } from "#harness/process-stats";
+import { Abandoned, retry } from "#harness/processes";
+import type { Process } from "#harness/servers/process";
+import type { Processes } from "#harness/servers/processes";
+import { Server } from "#harness/servers/server";
 import { eventually, percent, within } from "./basics.ts";
 import { type Bottleneck, Hardware } from "./hardware.ts";
 import type { Load } from "./load.ts";

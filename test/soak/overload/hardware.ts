@@ -3,9 +3,9 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Processes } from "#bench/servers/processes";
-import type { Server } from "#bench/servers/server";
-import { projectRoot } from "#bench/support/project";
+import { projectRoot } from "#harness/project";
+import type { Processes } from "#harness/servers/processes";
+import type { Server } from "#harness/servers/server";
 import { slowBytesPerSecond } from "./basics.ts";
 import { SlowLink } from "./slow-link.ts";
 

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { Client, credentials, Metadata, type MethodDefinition } from "@grpc/grpc-js";
-import { codes } from "#prod/broker/proxy/grpc-status";
-import { loadService } from "#prod/grpc/service-definition";
+import { loadService } from "#prod/runtime/grpc/service-definition";
+import { codes } from "#prod/servers/broker/proxy/grpc-status";
 import { ErrorCounts, range } from "./basics.ts";
 
 interface Part {

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { quantile } from "#bench/support/figures";
 import { kibibyte, mebibyte } from "#core/base/units";
+import { quantile } from "#harness/figures";
 import { codeOf, ErrorCounts, eventually, inLanes, payload, range, within } from "./basics.ts";
 import { openWriter, type Target, type Writer, type WriterOptions } from "./writers.ts";
 

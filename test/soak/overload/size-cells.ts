@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { brokerProxy } from "#bench/servers/roles";
-import type { Server } from "#bench/servers/server";
 import { mebibyte } from "#core/base/units";
+import { brokerProxy } from "#harness/servers/roles";
+import type { Server } from "#harness/servers/server";
 import { StreamClient } from "#prod/index";
 import { codeOf, ErrorCounts, eventually, inLanes, payload, range, seconds, until } from "./basics.ts";
 import type { Cell, CellPlan } from "./cell.ts";

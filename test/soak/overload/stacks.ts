@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
-import { logGroup } from "#bench/servers/log-group";
-import type { Processes } from "#bench/servers/processes";
-import { addressList, bookie, brokers, metadataServers, nameServer } from "#bench/servers/roles";
-import { type Server, startAll } from "#bench/servers/server";
-import { startStreamCluster } from "#bench/servers/stream-cluster";
-import { freePorts } from "#bench/support/free-ports";
-import { retry } from "#bench/support/processes";
+import { freePorts } from "#harness/free-ports";
+import { retry } from "#harness/processes";
+import { logGroup } from "#harness/servers/log-group";
+import type { Processes } from "#harness/servers/processes";
+import { addressList, bookie, brokers, metadataServers, nameServer } from "#harness/servers/roles";
+import { type Server, startAll } from "#harness/servers/server";
+import { startStreamCluster } from "#harness/servers/stream-cluster";
 import type { Hardware } from "./hardware.ts";
 import type { Service, Target } from "./writers.ts";
 

@@ -1,5 +1,5 @@
-import type { Server } from "#bench/servers/server";
 import { kibibyte, mebibyte } from "#core/base/units";
+import type { Server } from "#harness/servers/server";
 import { LogClient } from "#prod/index";
 import {
   codeOf,

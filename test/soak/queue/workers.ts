@@ -1,8 +1,8 @@
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Process } from "#bench/servers/process";
-import type { Processes } from "#bench/servers/processes";
+import type { Process } from "#harness/servers/process";
+import type { Processes } from "#harness/servers/processes";
 import type { HandlerEvent } from "./plan.ts";
 
 /** Shorter than the 30 s after which `close` gives up, and than any long poll. */

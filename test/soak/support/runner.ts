@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
-import { table } from "#bench/support/table";
-import { UsageError } from "#prod/base/usage-error";
+import { table } from "#harness/table";
+import { UsageError } from "#prod/platform/process/usage-error";
 import { count, Progress, type ProgressOutput, Stopped } from "./progress.ts";
 import type { Soak, SoakFailure, SoakResult, SoakValues } from "./soak.ts";
 

@@ -1,4 +1,4 @@
-import { UsageError } from "#prod/base/usage-error";
+import { UsageError } from "#prod/platform/process/usage-error";
 import type { Progress } from "./progress.ts";
 
 /** Values of a soak's options as `parseArgs` gives them. */

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
-import { loadService } from "#prod/grpc/service-definition";
+import { loadService } from "#prod/runtime/grpc/service-definition";
 import { portOf } from "../cluster.ts";
 
 const service = loadService("rocketmq", "apache.rocketmq.v2.MessagingService", { longs: Number });

@@ -1,8 +1,8 @@
 /** gRPC consumers that cancel their call or disconnect while they wait for messages. It needs a run without faults. */
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { codes } from "#prod/broker/proxy/grpc-status";
-import { timeOf } from "#prod/broker/proxy/message-format";
+import { codes } from "#prod/servers/broker/proxy/grpc-status";
+import { timeOf } from "#prod/servers/broker/proxy/message-format";
 import { Remoting } from "../remoting.ts";
 import { delayMsMax, invisibleMs, lastPopMsMax, noticeMs, type Probe } from "./check.ts";
 import { ProxyConnection } from "./connection.ts";

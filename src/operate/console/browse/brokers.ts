@@ -8,7 +8,7 @@ import {
 } from "../../../core/broker/protocol/message.ts";
 import { offsetBefore } from "../../../core/broker/protocol/offset-gaps.ts";
 import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
-import { CommandFault } from "../../../prod/base/command-fault.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
 import {
   backlogOf,
   type ConsumeStats,
@@ -19,7 +19,7 @@ import {
   sumGroupCounts,
   sumOf,
   type TopicRow,
-} from "../../../prod/broker/admin-responses.ts";
+} from "../../../prod/servers/broker/admin-responses.ts";
 import type { RegisteredBroker } from "../../inspect/snapshot.ts";
 import { requestMsMax } from "./clients.ts";
 import type { Visit } from "./pages.ts";

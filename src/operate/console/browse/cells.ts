@@ -1,4 +1,4 @@
-import { escapeControls } from "../../../prod/base/escape-controls.ts";
+import { escapeControls } from "../../../prod/platform/process/escape-controls.ts";
 import { bytesText } from "../../inspect/diagnose/wording.ts";
 import type { Cell, Link, RichCell } from "../../page/api.ts";
 

@@ -1,8 +1,8 @@
-import { CommandFault } from "../../../prod/base/command-fault.ts";
-import { RemotingClient } from "../../../prod/broker/remoting-client.ts";
-import { optionsOf } from "../../../prod/client/cluster-access.ts";
-import { LogClient } from "../../../prod/client/log-client.ts";
-import { StreamClient } from "../../../prod/stream/stream-client.ts";
+import { optionsOf } from "../../../prod/clients/common/cluster-access.ts";
+import { LogClient } from "../../../prod/clients/log/log-client.ts";
+import { RemotingClient } from "../../../prod/clients/queues/remoting-client.ts";
+import { StreamClient } from "../../../prod/clients/streams/stream-client.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
 import { MetadataSession } from "../../inspect/collect/metadata-session.ts";
 import { type Credentials, Prober } from "../../inspect/collect/prober.ts";
 import type { Namespace, RaftGroup } from "../../inspect/snapshot.ts";

@@ -4,7 +4,7 @@ import type { LedgerMetadata } from "../../../core/ledger/metadata/ledger-metada
 import { ledgerIdMax } from "../../../core/ledger/metadata/ledger-path.ts";
 import { type Has, type Share, shareOf } from "../../../core/ledger/repair/copies.ts";
 import { findForRepair } from "../../../core/ledger/repair/unreadable.ts";
-import { CommandFault } from "../../../prod/base/command-fault.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
 import { openStore } from "../../inspect/collect/placements.ts";
 import type { Cell, Page } from "../../page/api.ts";
 import { count, dataCell, named, sizeCell, timeCell } from "./cells.ts";

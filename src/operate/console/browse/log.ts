@@ -1,6 +1,6 @@
 import { LogError } from "../../../core/base/errors.ts";
-import type { LogEntry } from "../../../prod/client/client-options.ts";
-import type { LogClient } from "../../../prod/client/log-client.ts";
+import type { LogEntry } from "../../../prod/clients/common/client-options.ts";
+import type { LogClient } from "../../../prod/clients/log/log-client.ts";
 import type { Cell, Page, TailEvent } from "../../page/api.ts";
 import { backwards, type Readable } from "./backwards.ts";
 import { bufferOf, named } from "./cells.ts";

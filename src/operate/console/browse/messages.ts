@@ -7,9 +7,9 @@ import {
   type StoredMessage,
 } from "../../../core/broker/protocol/message.ts";
 import { toClientOffset, toQueueOffset } from "../../../core/broker/protocol/offset-gaps.ts";
-import { CommandFault } from "../../../prod/base/command-fault.ts";
-import { type Queue, retained, type TopicRow } from "../../../prod/broker/admin-responses.ts";
-import { plainBody } from "../../../prod/broker/compression.ts";
+import { plainBody } from "../../../prod/clients/queues/compression.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
+import { type Queue, retained, type TopicRow } from "../../../prod/servers/broker/admin-responses.ts";
 import type { Page, RichCell, Table } from "../../page/api.ts";
 import { backwards, type Readable, windowBytesMax } from "./backwards.ts";
 import { Brokers, storedBytesOf } from "./brokers.ts";

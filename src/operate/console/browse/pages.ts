@@ -1,5 +1,5 @@
-import { CommandFault, commandFaultOf } from "../../../prod/base/command-fault.ts";
-import { escapeControls } from "../../../prod/base/escape-controls.ts";
+import { CommandFault, commandFaultOf } from "../../../prod/platform/process/command-fault.ts";
+import { escapeControls } from "../../../prod/platform/process/escape-controls.ts";
 import type { Snapshot } from "../../inspect/snapshot.ts";
 import type { Cell, Field, Link, Paging, RichCell } from "../../page/api.ts";
 import { count, muted, named } from "./cells.ts";

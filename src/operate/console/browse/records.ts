@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { mebibyte } from "../../../core/base/units.ts";
-import { CommandFault } from "../../../prod/base/command-fault.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
 import type { Cell, Field, Link, Table } from "../../page/api.ts";
 import { bufferOf, dataCell, matchCell, sizeCell } from "./cells.ts";
 import { changed, pageRows, type Visit } from "./pages.ts";

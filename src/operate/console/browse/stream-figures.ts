@@ -5,7 +5,7 @@ import { findForRepair } from "../../../core/ledger/repair/unreadable.ts";
 import { decodeRecords } from "../../../core/stream/record.ts";
 import { isSegmentName, type Segment, sequenceOfName } from "../../../core/stream/segment.ts";
 import { StreamStore } from "../../../core/stream/stream-store.ts";
-import { sumOf } from "../../../prod/broker/admin-responses.ts";
+import { sumOf } from "../../../prod/servers/broker/admin-responses.ts";
 import type { MetadataSession } from "../../inspect/collect/metadata-session.ts";
 import { openStore } from "../../inspect/collect/placements.ts";
 import type { Namespace } from "../../inspect/snapshot.ts";

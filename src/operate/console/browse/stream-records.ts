@@ -1,8 +1,8 @@
 import { compareDlsn, type Dlsn } from "../../../core/stream/dlsn.ts";
 import { sequenceOfName } from "../../../core/stream/segment.ts";
+import type { StreamClient } from "../../../prod/clients/streams/stream-client.ts";
+import type { ReadStreamOptions, StreamRecord } from "../../../prod/clients/streams/stream-options.ts";
 import { formatDlsn, parseDlsn } from "../../../prod/index.ts";
-import type { StreamClient } from "../../../prod/stream/stream-client.ts";
-import type { ReadStreamOptions, StreamRecord } from "../../../prod/stream/stream-options.ts";
 import type { Cell } from "../../page/api.ts";
 import { backwards, type Readable } from "./backwards.ts";
 import { timeCell } from "./cells.ts";

@@ -1,7 +1,7 @@
 import type { GroupCount } from "../../../core/broker/consume/group-counts.ts";
 import { deadLetterTopicOf } from "../../../core/broker/protocol/codes.ts";
-import { CommandFault } from "../../../prod/base/command-fault.ts";
-import { type Queue, retained, sumOf, type TopicRow } from "../../../prod/broker/admin-responses.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
+import { type Queue, retained, sumOf, type TopicRow } from "../../../prod/servers/broker/admin-responses.ts";
 import type { Cell, Page, Table } from "../../page/api.ts";
 import { Brokers, lagOf, type Progress } from "./brokers.ts";
 import { count, muted, named, rateCell, sizeCell, timeCell } from "./cells.ts";

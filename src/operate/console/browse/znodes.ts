@@ -1,4 +1,4 @@
-import { CommandFault } from "../../../prod/base/command-fault.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
 import type { Cell, Page } from "../../page/api.ts";
 import { bufferOf, muted, named, sizeCell, timeCell } from "./cells.ts";
 import { choose, emptyText, filtered, filterField, linkTo, pageOf, rowOr, type Visit } from "./pages.ts";

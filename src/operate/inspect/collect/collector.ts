@@ -1,6 +1,6 @@
-import { roles } from "../../../prod/base/roles.ts";
-import { unknownHost } from "../../../prod/report/exchange.ts";
-import type { ServerReport } from "../../../prod/report/report.ts";
+import { roles } from "../../../prod/platform/process/roles.ts";
+import { unknownHost } from "../../../prod/runtime/status/exchange.ts";
+import type { ServerReport } from "../../../prod/runtime/status/report.ts";
 import { mayServe } from "../diagnose/condition.ts";
 import { nouns } from "../diagnose/wording.ts";
 import {

@@ -1,14 +1,14 @@
 import type { Task } from "../../../core/base/task.ts";
 import { readCurrent } from "../../../core/io/current-metadata.ts";
 import { isMetadataFault, type Znode, type ZnodeStat } from "../../../core/io/metadata.ts";
-import { CommandFault } from "../../../prod/base/command-fault.ts";
-import { zkTimeoutMs } from "../../../prod/base/defaults.ts";
-import { promised, promisedTask } from "../../../prod/base/promised.ts";
-import { Turns } from "../../../prod/base/turn.ts";
-import type { ClusterAccess } from "../../../prod/client/cluster-access.ts";
-import { waitForMetadata } from "../../../prod/metadata/client/wait-for-metadata.ts";
-import { ZookeeperMetadata } from "../../../prod/metadata/client/zookeeper-metadata.ts";
-import { SystemClock } from "../../../prod/ports/clock.ts";
+import type { ClusterAccess } from "../../../prod/clients/common/cluster-access.ts";
+import { waitForMetadata } from "../../../prod/clients/metadata/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../../../prod/clients/metadata/zookeeper-metadata.ts";
+import { SystemClock } from "../../../prod/platform/ports/clock.ts";
+import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
+import { zkTimeoutMs } from "../../../prod/platform/process/defaults.ts";
+import { promised, promisedTask } from "../../../prod/platform/process/promised.ts";
+import { Turns } from "../../../prod/platform/process/turn.ts";
 
 /** A session that only reads, and whose every request has a time limit. */
 export class MetadataSession {

@@ -16,8 +16,8 @@ import {
   noReport,
   sendFrame,
   sendLogFrames,
-} from "../../../prod/report/exchange.ts";
-import type { ServerReport } from "../../../prod/report/report.ts";
+} from "../../../prod/runtime/status/exchange.ts";
+import type { ServerReport } from "../../../prod/runtime/status/report.ts";
 import { type Failure, type Observation, observedRelease } from "../snapshot.ts";
 
 /** Servers of release 0.2 give no report, so they are examined with the requests that their clients use. */

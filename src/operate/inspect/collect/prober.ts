@@ -18,9 +18,9 @@ import {
 import { statusReport } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import { reportWord } from "../../../core/metadata/codes.ts";
-import { hmac } from "../../../prod/broker/access/hmac.ts";
-import type { Cluster } from "../../../prod/broker/admin-responses.ts";
-import { type ClusterAccess, tlsTo } from "../../../prod/client/cluster-access.ts";
+import { type ClusterAccess, tlsTo } from "../../../prod/clients/common/cluster-access.ts";
+import { hmac } from "../../../prod/clients/queues/hmac.ts";
+import { type TlsContext, wireContextOf } from "../../../prod/platform/tls/tls-context.ts";
 import {
   callGrpc,
   type Exchange,
@@ -28,9 +28,14 @@ import {
   otherServer,
   sendFrame,
   sendWord,
-} from "../../../prod/report/exchange.ts";
-import { parseReport, reportField, reportPath, type ServerReport } from "../../../prod/report/report.ts";
-import { type TlsContext, wireContextOf } from "../../../prod/tls/tls-context.ts";
+} from "../../../prod/runtime/status/exchange.ts";
+import {
+  parseReport,
+  reportField,
+  reportPath,
+  type ServerReport,
+} from "../../../prod/runtime/status/report.ts";
+import type { Cluster } from "../../../prod/servers/broker/admin-responses.ts";
 import { canonical, type Failure, type RegisteredBroker } from "../snapshot.ts";
 import { observed, observeGrpc, observeMetadata } from "./observations.ts";
 

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { joinAddress } from "../../../prod/base/address.ts";
-import { noReport, otherServer } from "../../../prod/report/exchange.ts";
-import type { RaftMember, RaftReport } from "../../../prod/report/report.ts";
+import { joinAddress } from "../../../prod/platform/process/address.ts";
+import { noReport, otherServer } from "../../../prod/runtime/status/exchange.ts";
+import type { RaftMember, RaftReport } from "../../../prod/runtime/status/report.ts";
 import {
   canonical,
   type Failure,

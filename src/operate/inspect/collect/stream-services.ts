@@ -5,8 +5,8 @@ import {
   decommissioningDirectory,
 } from "../../../core/ledger/metadata/switches.ts";
 import { memberAddress, proxiesNode, readNamespaceId } from "../../../core/stream/proxy-members.ts";
-import { commandFaultOf } from "../../../prod/base/command-fault.ts";
-import type { Role } from "../../../prod/base/roles.ts";
+import { commandFaultOf } from "../../../prod/platform/process/command-fault.ts";
+import type { Role } from "../../../prod/platform/process/roles.ts";
 import { acceptsEntries } from "../diagnose/condition.ts";
 import {
   type Bookie,

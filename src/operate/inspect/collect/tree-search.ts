@@ -2,7 +2,7 @@ import { LogError } from "../../../core/base/errors.ts";
 import { isMetadataFault } from "../../../core/io/metadata.ts";
 import { type Binding, decodeBinding } from "../../../core/stream/binding.ts";
 import { proxiesNode } from "../../../core/stream/proxy-members.ts";
-import { defaultLedgersRoot, defaultNamespacePath } from "../../../prod/base/defaults.ts";
+import { defaultLedgersRoot, defaultNamespacePath } from "../../../prod/platform/process/defaults.ts";
 import type { MetadataSession } from "./metadata-session.ts";
 
 /** Where bookies and write proxies register. */

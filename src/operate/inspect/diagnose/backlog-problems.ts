@@ -2,7 +2,7 @@ import { mebibyte } from "../../../core/base/units.ts";
 import { deadLetterTopicOf } from "../../../core/broker/protocol/codes.ts";
 import type { Subscription } from "../../../core/broker/state/deliveries.ts";
 import { ownerOf } from "../../../core/broker/state/origins.ts";
-import { quoted } from "../../../prod/base/platform.ts";
+import { quoted } from "../../../prod/platform/process/platform.ts";
 import type { Server } from "../snapshot.ts";
 import { note, type Problem, warning } from "./problem.ts";
 import { bytesText, called, counted } from "./wording.ts";

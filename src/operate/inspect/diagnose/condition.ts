@@ -8,7 +8,7 @@ import {
   subtract,
   union,
 } from "../../../core/storage/entry-range.ts";
-import type { ServerReport } from "../../../prod/report/report.ts";
+import type { ServerReport } from "../../../prod/runtime/status/report.ts";
 import { type Bookie, isObserved, type RaftGroup, type RaftServer, type Server } from "../snapshot.ts";
 import { counted } from "./wording.ts";
 

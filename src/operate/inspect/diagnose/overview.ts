@@ -1,4 +1,4 @@
-import type { Role } from "../../../prod/base/roles.ts";
+import type { Role } from "../../../prod/platform/process/roles.ts";
 import {
   type Bookie,
   clientAddressOf,

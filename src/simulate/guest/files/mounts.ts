@@ -1,7 +1,7 @@
 /** The only access to the real file system. It reads, and only through paths under the mounts. */
 import * as fs from "node:fs";
 import { posix } from "node:path";
-import { nativePath, posixPath } from "../../../prod/base/platform.ts";
+import { nativePath, posixPath } from "../../../prod/platform/process/platform.ts";
 import { orUndefined } from "../or-undefined.ts";
 
 export type RealEntry =

@@ -1,5 +1,5 @@
 import { dirname, join } from "node:path/posix";
-import { posixPath } from "../../../prod/base/platform.ts";
+import { posixPath } from "../../../prod/platform/process/platform.ts";
 import { isWithin } from "../files/mounts.ts";
 import { type Guest, type Realm, terminated } from "../guest.ts";
 import { nodeSources } from "../internals.ts";

@@ -1,7 +1,7 @@
 /** What is derived from a module's file. It is computed on demand and shared by all guests of the thread. */
 import { dirname, extname } from "node:path/posix";
 import type * as Lexer from "cjs-module-lexer";
-import { nativePath } from "../../../prod/base/platform.ts";
+import { nativePath } from "../../../prod/platform/process/platform.ts";
 import type { FunctionSource } from "../guest.ts";
 import { realModule } from "../internals.ts";
 import { orUndefined } from "../or-undefined.ts";

@@ -1,7 +1,7 @@
 /** Node's own resolvers, applied to the real file system and cached for all guests of the thread. */
 import { createRequire, isBuiltin } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { nativePath, posixPath } from "../../../prod/base/platform.ts";
+import { nativePath, posixPath } from "../../../prod/platform/process/platform.ts";
 import { realModule } from "../internals.ts";
 import { orUndefined } from "../or-undefined.ts";
 import { findProject } from "../typescript/project.ts";

@@ -1,7 +1,7 @@
 /** The options of the `node` command, from `execArgv` and NODE_OPTIONS. */
 import type * as NodeFs from "node:fs";
 import { parseEnv } from "node:util";
-import { posixPath } from "../../../prod/base/platform.ts";
+import { posixPath } from "../../../prod/platform/process/platform.ts";
 import type { Guest } from "../guest.ts";
 import { skipHooks } from "../modules/hooks.ts";
 import { stackTraceLimit } from "./thread-hooks.ts";

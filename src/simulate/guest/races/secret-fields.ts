@@ -1,5 +1,5 @@
 /** Finds the values of fields whose names suggest a credential. */
-import { decoded } from "../../recording/exchange.ts";
+import { decoded } from "../../races/recording/exchange.ts";
 
 const secretWord =
   "(?:passw|passphrase|pwd|secret|token|api[-_]?key|authorization|cookie|session|credential|[cx]srf|jwt)";

@@ -1,6 +1,6 @@
 /** Keeps credentials out of reports. A script may have been recorded with a real account. */
 import { inspect } from "node:util";
-import { decoded } from "../../recording/exchange.ts";
+import { decoded } from "../../races/recording/exchange.ts";
 import type { Headers } from "./http-message.ts";
 import {
   credentialHeader,

@@ -1,7 +1,7 @@
 import { required } from "../../../core/base/assert.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import type { Clock } from "../../../core/io/clock.ts";
-import { posixPath } from "../../../prod/base/platform.ts";
+import { posixPath } from "../../../prod/platform/process/platform.ts";
 import type { Machines } from "../../../sim/engine/machines.ts";
 import type { ServiceWorld } from "../../../sim/engine/service.ts";
 import type { Simulation } from "../../../sim/engine/simulation.ts";

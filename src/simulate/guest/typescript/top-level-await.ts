@@ -1,4 +1,4 @@
-import { nativePath } from "../../../prod/base/platform.ts";
+import { nativePath } from "../../../prod/platform/process/platform.ts";
 import { readModule } from "../modules/changes.ts";
 import { modulePath, moduleUrl, resolveImport } from "../modules/resolve.ts";
 import { analyzeModule } from "../modules/rewrite.ts";

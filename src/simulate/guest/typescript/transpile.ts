@@ -1,6 +1,6 @@
 /** Turns a TypeScript module into JavaScript: with Sucrase where removing types is enough, because that is fast. */
 import type * as Sucrase from "sucrase";
-import { nativePath } from "../../../prod/base/platform.ts";
+import { nativePath } from "../../../prod/platform/process/platform.ts";
 import { realModule } from "../internals.ts";
 import { hasModuleSyntax } from "../modules/format.ts";
 import { moduleUrl } from "../modules/resolve.ts";

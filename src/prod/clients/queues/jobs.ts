@@ -1,0 +1,64 @@
+import { mebibyte } from "../../../core/base/units.ts";
+import { sysFlags } from "../../../core/broker/protocol/codes.ts";
+import type { StoredMessage } from "../../../core/broker/protocol/message.ts";
+import type { StoredJob as JobMessage } from "../../../core/queue/job-format.ts";
+import type { Lease } from "../../../core/queue/lease.ts";
+import type { Job, StoredJob } from "./queue-options.ts";
+
+/** The limit on the data of a compressed message. */
+export const plainBytesMax: number = 64 * mebibyte;
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+export const isCompressed = ({ sysFlag }: StoredMessage): boolean => (sysFlag & sysFlags.compressed) !== 0;
+
+/** Apache's Java producer compresses bodies above 4 KiB. @returns undefined if it is corrupt or too large. */
+export async function decompressed(message: StoredMessage): Promise<Uint8Array | undefined> {
+  const { decompress, loadDecoders } = await import("./compression.ts");
+  await loadDecoders([message]);
+  return decompress(message, plainBytesMax)?.plain;
+}
+
+/** `text` and `signal` are created on first use, because most handlers need at most one of them. */
+export class ReadJob implements StoredJob {
+  readonly id: string;
+  readonly topic: string;
+  readonly key: string | undefined;
+  readonly headers: StoredJob["headers"];
+  readonly data: Uint8Array;
+
+  constructor({ id, topic, key, headers }: JobMessage, data: Uint8Array) {
+    this.id = id;
+    this.topic = topic;
+    this.key = key;
+    this.headers = headers;
+    // The jobs of a response share its buffer, and the caller may transfer or modify what it receives.
+    this.data = new Uint8Array(data);
+  }
+
+  get text(): string {
+    return decoder.decode(this.data);
+  }
+}
+
+export class LeasedJob extends ReadJob implements Job {
+  readonly attempt: number;
+  readonly #lease: Lease;
+  #signal: AbortSignal | undefined;
+
+  constructor(job: JobMessage, data: Uint8Array, lease: Lease) {
+    super(job, data);
+    this.attempt = lease.attempt;
+    this.#lease = lease;
+  }
+
+  get signal(): AbortSignal {
+    if (this.#signal !== undefined) return this.#signal;
+    const controller = new AbortController();
+    const { loss } = this.#lease;
+    if (loss !== undefined) controller.abort(loss);
+    // The listeners are the application's code, and must not run inside the worker's.
+    else this.#lease.onLost = (reason) => queueMicrotask(() => controller.abort(reason));
+    this.#signal = controller.signal;
+    return this.#signal;
+  }
+}

@@ -1,0 +1,155 @@
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
+import {
+  type ChannelOptions,
+  type ClientDuplexStream,
+  credentials,
+  Metadata,
+  makeGenericClientConstructor,
+  type ServiceError,
+  status,
+} from "@grpc/grpc-js";
+import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../../core/stream/proxy-protocol.ts";
+import type { Turns } from "../../platform/process/turn.ts";
+import { type PeerChain, watchTrust } from "../../platform/tls/distrust.ts";
+import type { TlsContext } from "../../platform/tls/tls-context.ts";
+import { abortableChannel } from "../../platform/wire/abortable-channel.ts";
+import {
+  bytesOfWrite,
+  deduplicationHeader,
+  messageBytesMax,
+  namespaceHeader,
+  splitIntoMessages,
+  streamsService,
+  type WriteResult,
+} from "./proxy-messages.ts";
+
+const pingMsMax = 10_000;
+const commonOptions: ChannelOptions = {
+  "grpc.max_receive_message_length": 4 * messageBytesMax,
+  "grpc.max_send_message_length": 4 * messageBytesMax,
+  "grpc.keepalive_time_ms": 3_000,
+  "grpc.keepalive_timeout_ms": 3_000,
+  "grpc.enable_retries": 0,
+  "grpc.enable_channelz": 0,
+  // A shared connection would keep its backoff, and report a proxy that has returned as unreachable.
+  "grpc.use_local_subchannel_pool": 1,
+};
+
+interface Dialling {
+  readonly turns: Turns;
+  readonly tls: TlsContext | undefined;
+}
+
+type Call = ClientDuplexStream<readonly ProxyWrite[], readonly WriteResult[]>;
+
+const StreamsClient = makeGenericClientConstructor(streamsService, "Streams");
+
+function clientOf(
+  address: string,
+  tls: TlsContext | undefined,
+  signal: AbortSignal,
+  onCertificate: (chain: PeerChain) => void,
+): InstanceType<typeof StreamsClient> {
+  const channel = abortableChannel(address, signal);
+  const options = { ...commonOptions, ...channel.options };
+  if (tls === undefined) return new StreamsClient(channel.target, credentials.createInsecure(), options);
+  const host = /^\[?(.*?)\]?:\d+$/.exec(address)?.[1] ?? address;
+  const verified = credentials.createFromSecureContext(tls.current, {
+    checkServerIdentity: (_name, certificate) => {
+      onCertificate(certificate);
+      return checkServerIdentity(host, certificate);
+    },
+  });
+  // SNI does not allow IP addresses (RFC 6066), so send a placeholder. The certificate must still name the address.
+  const placeholder = isIP(host) !== 0 && { "grpc.ssl_target_name_override": "write-proxy" };
+  return new StreamsClient(channel.target, verified, { ...options, ...placeholder });
+}
+
+/** A connection to one write proxy. Records that are sent together share a message. */
+export function dialProxy(
+  address: string,
+  events: ProxyLinkEvents,
+  { turns, tls }: Dialling,
+  namespaceId?: string,
+): ProxyLink {
+  let peer: PeerChain = null;
+  const sockets = new AbortController();
+  const client = clientOf(address, tls, sockets.signal, (chain) => {
+    peer = chain;
+  });
+  const unwatch =
+    tls &&
+    watchTrust(
+      tls.material,
+      () => peer,
+      () => lost("its CA is no longer trusted"),
+    );
+  let isClosed = false;
+  let waiting: ProxyWrite[] = [];
+  const close = (): void => {
+    if (isClosed) return;
+    isClosed = true;
+    unwatch?.();
+    call.cancel();
+    client.close();
+    sockets.abort();
+  };
+  const lost = (reason: string, isRefused = false): void => {
+    if (isClosed) return;
+    close();
+    turns.enter();
+    if (isRefused) events.refused(reason);
+    else events.lost(reason);
+  };
+  const opened = (deduplicates: boolean): void => {
+    if (isClosed) return;
+    turns.enter();
+    events.opened(deduplicates);
+  };
+  const start = (method: "Write" | "WriteOnce"): Call => {
+    const write = client[method] as unknown as (headers: Metadata) => Call;
+    const headers = new Metadata();
+    if (namespaceId !== undefined) headers.set(namespaceHeader, namespaceId);
+    const started = write.call(client, headers);
+    started.on("data", (responses: readonly WriteResult[]) => {
+      if (isClosed) return;
+      turns.enter();
+      for (const { id, outcome } of responses) events.answered(id, outcome);
+    });
+    started.on("error", ({ code, details, message }: ServiceError) => {
+      if (isClosed || isConfirmed || method === "Write" || code !== status.UNIMPLEMENTED)
+        return lost(details || message, code === status.FAILED_PRECONDITION);
+      call = start("Write");
+      opened(false);
+    });
+    started.on("end", () => started === call && lost("it closed the connection"));
+    return started;
+  };
+  let isConfirmed = false;
+  let call = start("WriteOnce");
+  call.on("metadata", (headers: Metadata) => {
+    isConfirmed = headers.get(deduplicationHeader).length > 0;
+    if (isConfirmed) opened(true);
+  });
+  const flush = (): void => {
+    const writes = waiting;
+    waiting = [];
+    if (isClosed) return;
+    for (const message of splitIntoMessages(writes, bytesOfWrite)) call.write(message);
+  };
+  return {
+    send(write) {
+      waiting.push(write);
+      if (waiting.length === 1) setImmediate(flush);
+    },
+    ping(onResponse) {
+      const { path, requestSerialize, responseDeserialize } = streamsService.Ping;
+      const deadline = Date.now() + pingMsMax;
+      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, {}, { deadline }, (error) => {
+        if (error === null && !isClosed) onResponse();
+      });
+    },
+    close,
+  };
+}

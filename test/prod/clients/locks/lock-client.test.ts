@@ -1,0 +1,83 @@
+import { expect } from "chai";
+import { LockClient, LockFault } from "#prod/index";
+import { promised } from "#prod/platform/process/promised";
+import { SecureCluster } from "../../support/secure-cluster.ts";
+import { failure, lockSuite } from "./lock.suite.ts";
+
+describe("LockClient", function () {
+  this.timeout(30_000);
+  let cluster: SecureCluster;
+  before(async () => {
+    cluster = new SecureCluster();
+    await cluster.metadata("maxSessionTimeout=2000");
+  });
+  after(() => cluster.stop());
+
+  lockSuite(() => cluster.plain);
+
+  async function using<T>(options, work: (client: LockClient) => Promise<T>): Promise<T> {
+    const client = new LockClient({ zkServers: cluster.plain, ...options });
+    return await work(client).finally(() => client.close());
+  }
+
+  it("works with TLS and a login, and protects its znodes", async () => {
+    const secure = { zkServers: cluster.secure, tls: cluster.tls("client-append") };
+    await using({ ...secure, login: cluster.login.client, zkEnableSecurity: true }, async (client) => {
+      const lock = await client.acquire("/secret/billing");
+      expect(await using({}, (stranger) => failure(stranger.acquire("/secret/billing")))).to.match(
+        /not-authorised: access to lock \/secret\/billing was denied/,
+      );
+      await lock.release();
+    });
+    for (const options of [
+      { tls: cluster.tls("client-read") },
+      { login: { user: "cluster", password: "no" } },
+    ])
+      expect(await using({ ...secure, ...options }, (one) => failure(one.acquire("x")))).to.match(
+        /^LockFault not-authorised/,
+      );
+  });
+
+  it("keeps a plain name under /locks, with the holder's process in its znode", async () => {
+    await using({}, async (client) => {
+      await client.acquire("billing");
+      const { data } = await cluster.session(cluster.plain, {}, async (zk) => {
+        const [name] = await promised((done) => zk.children("/locks/billing", done));
+        return await promised((done) => zk.get(`/locks/billing/${name}`, done));
+      });
+      expect(Buffer.from(data).toString()).to.contain(`pid ${process.pid}`);
+    });
+  });
+
+  it("lists a queue jointly for a burst of callers, not once for each @slow", async () => {
+    await using({}, async (client) => {
+      await client.acquire("burst");
+      const { metadata } = client;
+      const [children, get] = [metadata.children.bind(metadata), metadata.get.bind(metadata)];
+      let [lists, watches] = [0, 0];
+      metadata.children = (...args) => {
+        lists += 1;
+        children(...args);
+      };
+      // Each caller watches its own znode, and then the one before it.
+      await new Promise<void>((resolve) => {
+        metadata.get = (...args) => {
+          if (++watches === 2 * 300) resolve();
+          get(...args);
+        };
+        for (let n = 0; n < 300; n++) void failure(client.acquire("burst"));
+      });
+      expect(lists).to.be.within(1, 299);
+    });
+  });
+
+  it("refuses bad names and options", async () => {
+    for (const options of [{ zkServers: "host" }, { zkTimeoutMs: 0 }, { peers: "x" }, null])
+      expect(() => new LockClient(options)).to.throw(LockFault);
+    await using({}, async (client) => {
+      for (const name of ["", "/", "a//b", "../a", "/zookeeper/a", "a/lock-0000000001", "x".repeat(2_000), 5])
+        expect(await failure(client.acquire(name)), `${name}`).to.match(/^LockFault bad-arguments/);
+      expect(await failure(client.acquire("a", { ttl: 5 }))).to.match(/bad-arguments: unknown option "ttl"/);
+    });
+  });
+});
