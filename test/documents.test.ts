@@ -39,7 +39,7 @@ describe("the documents", () => {
   });
 
   it("name only source files that exist", () => {
-    const files = ["api", "src", "tools", "test", "bench", "examples", "scenarios"].flatMap((folder) =>
+    const files = ["src", "tools", "test", "bench", "examples", "scenarios"].flatMap((folder) =>
       fs
         .readdirSync(path.join(projectRoot, folder), { recursive: true, encoding: "utf8" })
         .filter((file) => file.endsWith(".ts"))

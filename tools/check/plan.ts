@@ -138,9 +138,8 @@ export class Plan {
   /** The reference contains doc comments, so the sources count with their whole text. */
   private api(): Step {
     const args = ["dist/tools/check/api/main.js", "--check"];
-    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^api\/|^docs\/API\.md$/.test(file));
+    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^docs\/API\.md$/.test(file));
     const inputs: Input[] = [
-      "names:api",
       "exists:docs/API.md",
       ...files.map((file): Input => `text:${file}`),
       ...this.shared,

@@ -90,8 +90,6 @@ async function runAll(
   options: MutantsOptions,
 ): Promise<{ readonly results: readonly MutantResult[]; readonly interrupted: number | undefined }> {
   const log = (line: string): void => void process.stderr.write(`${line}\n`);
-  if (options.record !== undefined || options.update)
-    log("Ignoring --record and --update: each mutant's file names its scenario.");
   const pool = new MutantPool({
     repository,
     search: {

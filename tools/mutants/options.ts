@@ -1,6 +1,6 @@
 import * as os from "node:os";
 import * as path from "node:path";
-import { Command, Option } from "commander";
+import { Command } from "commander";
 import { runCommander, wholeNumber } from "#cli/command/commander";
 import { defaultSeeds } from "./trial.ts";
 
@@ -16,9 +16,6 @@ export interface MutantsOptions {
   readonly seeds?: number;
   readonly cpuSeconds?: number;
   readonly jobs: number;
-  /** Released flags that have no effect. */
-  readonly record?: string;
-  readonly update?: boolean;
   /** Runs each mutant in its own process. */
   readonly isolate: boolean;
   readonly keep: boolean;
@@ -51,8 +48,6 @@ function mutantsProgram(): Command {
       wholeNumber(1, 1_000_000),
     )
     .option("--jobs <n>", "parallel runs (default: one per CPU)", wholeNumber(1, 256))
-    .addOption(new Option("--record <file>").hideHelp())
-    .addOption(new Option("--update").hideHelp())
     .option("--isolate", "run each mutant in its own process, which is slower")
     .option("--keep", "keep the copy of each mutant that was found, and print how to repeat the run there")
     .option("--shrink", "shrink each run that finds a mutant, and report how many faults are left")

@@ -39,55 +39,6 @@ export interface Entry {
 }
 `;
 
-type Change = readonly [title: string, find: string, replace: string];
-
-const incompatible: readonly (readonly [...Change, message: string])[] = [
-  ["a removed name", "function connect", "function dial", "demo.connect: removed"],
-  ["a removed alias", ", type Options as Settings", "", "demo.Settings: removed"],
-  ["a class that became a type", "{ Client,", "{ type Client,", "demo.Client: now only a type"],
-  ["a removed method", "close(): void;", "", "Client.close: removed"],
-  ["a method that became private", "close(): void;", "private close;", "Client.close: removed"],
-  ["a removed option", "readonly timeoutMs?: number;", "", "Options.timeoutMs: removed"],
-  ["a removed member of a result", "readonly term: number;", "", "Entry.term: removed"],
-  ["a narrowed parameter", "string | Date", "Date", "demo.connect(address): no longer accepts string"],
-  ["a narrowed parameter of a method", " | string)", ")", "Client.append(data): no longer accepts string"],
-  ["a narrowed option", '"fast" | ', "", 'Options.mode: no longer accepts "fast"'],
-  ["a removed parameter", ", retries?: number", "", "demo.connect(retries): removed"],
-  ["a new required parameter", "close()", "close(force: boolean)", "Client.close(): requires more arguments"],
-  ["an option that became required", "mode?", "mode", "Options.mode: now required"],
-  ["a new required option", "Options {", "Options { name: string;", "Options.name: new and required"],
-  ["a widened result", "term: number", "term: number | null", "Entry.term: may now be null"],
-  [
-    "a removed error code",
-    '"reset" | "timeout"',
-    '"timeout" | "x"',
-    'Client.events().code: no longer includes "reset"',
-  ],
-  [
-    "a new abstract method",
-    "abstract execute",
-    "abstract a(): void; abstract execute",
-    "Program.a: new and required",
-  ],
-  [
-    "a new required type argument",
-    "Program<Entry>",
-    "Program<Entry, B>",
-    "demo.Program: takes other type arguments",
-  ],
-];
-
-const compatible: readonly Change[] = [
-  ["a new export", "/** Connects. */", "/** New. */ export type Name = string;\n/** Connects. */"],
-  ["a new method", "close(): void;", "close(): void; flush(): void;"],
-  ["a new option", "Options {", "Options { name?: string;"],
-  ["a new optional parameter", "close()", "close(force?: boolean)"],
-  ["a widened parameter", "string | Date", "string | Date | number"],
-  ["a new member of a result", "readonly term: number;", "readonly term: number; readonly size: number;"],
-  ["a new error code", '"reset" | ', '"refused" | "reset" | '],
-  ["a new kind of event", '{ kind: "open" }', '{ kind: "drained" } | { kind: "open" }'],
-];
-
 describe("the API guard", () => {
   let root: string;
   const read = (file: string): string => fs.readFileSync(path.join(root, file), "utf8");
@@ -103,20 +54,12 @@ describe("the API guard", () => {
     write(files[0], read(files[0]).replace(find, replace));
   }
 
-  let generated: Record<string, string> | undefined;
-
-  // Each test starts with a package that has just been released as 1.0.
   beforeEach(() => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-api-"));
     const exports = { ".": { default: "./dist/index.js" }, "./package.json": "./package.json" };
-    const files = { "package.json": JSON.stringify({ name: "demo", exports }), "api/exceptions.json": "[]" };
-    for (const [file, text] of Object.entries({ ...sources, ...files, "docs/API.md": "", ...generated }))
-      write(file, text);
-    if (generated === undefined) {
-      expect(guardApi(root, "write")).to.deep.equal([]);
-      generated = { "api/current.d.ts": read("api/current.d.ts"), "docs/API.md": read("docs/API.md") };
-    }
-    write("api/1.0.d.ts", read("api/current.d.ts"));
+    const files = { "package.json": JSON.stringify({ name: "demo", exports }), "docs/API.md": "" };
+    for (const [file, text] of Object.entries({ ...sources, ...files })) write(file, text);
+    expect(guardApi(root, "write")).to.deep.equal([]);
   });
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
@@ -124,48 +67,15 @@ describe("the API guard", () => {
     expect(guardApi(root, "check")).to.deep.equal([]);
   });
 
-  for (const [title, find, replace, message] of incompatible)
-    it(`fails for ${title}, even when it regenerates the files`, () => {
-      change(find, replace);
-      expect(guardApi(root, "write")).to.deep.equal([`Incompatible with 1.0: ${message}`]);
-    });
-
-  for (const [title, find, replace] of compatible)
-    it(`passes for ${title}`, () => {
-      change(find, replace);
-      expect(guardApi(root, "write")).to.deep.equal([]);
-      expect(read("api/current.d.ts")).to.not.equal(read("api/1.0.d.ts"));
-    });
-
-  it("fails for a stale report or reference, and does not update them", () => {
-    const [report, reference] = ["api/current.d.ts", "docs/API.md"].map(
-      (file) => `${file} is out of date. Run \`npm run api\`.`,
-    );
+  it("fails for a stale reference, and does not update it", () => {
     change("Default: 10.", "Default: 20.");
-    expect(guardApi(root, "check")).to.deep.equal([reference]);
-    change("close(): void;", "close(): void; flush(): void;");
-    expect(guardApi(root, "check")).to.deep.equal([report, reference]);
+    expect(guardApi(root, "check")).to.deep.equal(["docs/API.md is out of date. Run `npm run api`."]);
+    expect(read("docs/API.md")).to.include("Default: 10.");
   });
 
   it("fails for an export without a doc comment", () => {
     change("/** A state machine. */", "// A state machine.");
     expect(guardApi(root, "write")).to.deep.equal(["src/client.ts: the export Program has no doc comment."]);
-  });
-
-  it("accepts an exception only for its releases, and only while it is needed", () => {
-    const changes = ["Client.*: removed"];
-    write("api/exceptions.json", JSON.stringify([{ reason: "Unused.", releases: ["1.0"], changes }]));
-    expect(guardApi(root, "check")).to.deep.equal([
-      'api/exceptions.json: "Client.*: removed" matches no change. Remove it.',
-    ]);
-    write("api/1.1.d.ts", read("api/1.0.d.ts"));
-    change("close(): void;", "");
-    expect(guardApi(root, "write")).to.deep.equal(["Incompatible with 1.1: Client.close: removed"]);
-  });
-
-  it("refuses a report with an unresolved name, which would match every type", () => {
-    change("term: number", "term: Term");
-    expect(() => guardApi(root, "write")).to.throw("does not compile: Cannot find name 'Term'");
   });
 
   it("writes a reference with comments, aliases and supporting types, but no private members", () => {

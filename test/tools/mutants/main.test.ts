@@ -49,15 +49,12 @@ describe("the mutants command", function () {
       scenario: "failover",
     });
     plant("b-harmless", { scenario: "kill-leader", seeds: 2 });
-    const record = path.join(folder, "record");
     plant("c-matches-nothing", { find: "no such text" });
     plant("d-does-not-compile", { replace: "  if (index <= s.commitIndex.length) return false;" });
     plant("e-unknown-scenario", { scenario: "kill-leadr" });
     plant("f-no-json", "{");
     plant("g-does-not-parse", { replace: "  if (index <= ) return false;" });
-    const { code, stdout, stderr } = await mutants(
-      ...["--dir", folder, "--jobs", "2", "--json", "--record", record, "--update"],
-    );
+    const { code, stdout, stderr } = await mutants(...["--dir", folder, "--jobs", "2", "--json"]);
     expect(code, stderr).to.equal(1);
     expect(stdout.split("\n")).to.have.length(2);
     const report = JSON.parse(stdout) as MutantsReport;
@@ -82,7 +79,6 @@ describe("the mutants command", function () {
     expect(bug?.seconds).to.be.greaterThan(0);
     expect(survivor).to.include({ scenario: null, checker: null, seeds: 2 });
     expect(report).to.include({ found: 1, survived: 6 });
-    expect(stderr).to.contain("Ignoring --record and --update");
     expect(stderr).to.contain("matches 0 times");
     expect(stderr).to.contain("does not compile");
     expect(fs.readFileSync(path.join(projectRoot, harmless.file), "utf8")).to.equal(before);

@@ -33,7 +33,7 @@ export function formatReference({ entryPoints, items }: Surface): string {
     return [
       heading,
       ...(item.comment === undefined ? [] : [prose(item.comment)]),
-      `\`\`\`ts\n${item.commentedCode.replace(/^declare /gm, "")}\n\`\`\``,
+      `\`\`\`ts\n${item.code.replace(/^declare /gm, "")}\n\`\`\``,
       ...(related.length > 0 ? [`See also: ${related.join(", ")}.`] : []),
     ];
   };

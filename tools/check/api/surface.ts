@@ -1,14 +1,12 @@
 /** Collects the public API of a built package: its exports, and every declaration that they refer to. */
 import * as path from "node:path";
 import type * as t from "@babel/types";
-import { type Declaration, type Import, type Module, Modules } from "./modules.ts";
+import { type Declaration, type Module, Modules } from "./modules.ts";
 
 export interface Surface {
   readonly entryPoints: readonly EntryPoint[];
   /** Sorted by name. */
   readonly items: readonly Item[];
-  /** Import statements for the types of other packages. */
-  readonly imports: readonly string[];
 }
 
 export interface EntryPoint {
@@ -25,10 +23,8 @@ export interface Item {
   readonly declaredName: string;
   readonly file: string;
   readonly comment: string | undefined;
-  /** The declaration without private members, and without comments. */
+  /** The declaration without its private members. */
   readonly code: string;
-  /** The same with the comments of its members, and with declared names. */
-  readonly commentedCode: string;
   /** The unique names of the other items that it refers to. */
   readonly references: readonly string[];
   /** One of `internalClasses`. Its members are omitted. */
@@ -44,8 +40,6 @@ interface Edit {
   readonly isParameter?: boolean;
 }
 
-type Naming = (declaration: Declaration) => string;
-
 interface Manifest {
   readonly name: string;
   readonly exports: Readonly<Record<string, string | { readonly types?: string; readonly default: string }>>;
@@ -55,7 +49,7 @@ interface Manifest {
 const internalClasses = ["Cluster", "DiskWorld", "Metrics", "Node", "SimProcess", "Turns", "World"];
 
 const byName = (a: { name: string }, b: { name: string }): number => (a.name < b.name ? -1 : 1);
-const replace = (node: t.Node | t.Comment, text: Edit["text"]): Edit => ({
+const replace = (node: t.Node, text: Edit["text"]): Edit => ({
   start: node.start ?? 0,
   end: node.end ?? 0,
   text,
@@ -95,7 +89,6 @@ export function readSurface(read: (file: string) => string): Surface {
       })),
     })),
     items: [...items.values()].sort(byName),
-    imports: [...collector.imports].sort(),
   };
 }
 
@@ -111,7 +104,6 @@ function entryFiles({ name, exports }: Manifest): { specifier: string; file: str
 }
 
 class Collector {
-  readonly imports = new Set<string>();
   private readonly modules: Modules;
   private readonly names = new Map<Declaration, string>();
   private readonly edits = new Map<Declaration, Edit[]>();
@@ -177,11 +169,7 @@ class Collector {
 
   private refer(module: Module, id: t.Identifier, parent: t.Node): Edit[] {
     const target = this.modules.local(module, id.name);
-    if (target === undefined) return [];
-    if ("from" in target) {
-      this.imports.add(importStatement(target, id.name));
-      return [];
-    }
+    if (target === undefined || "from" in target) return [];
     if (parent.type === "ClassDeclaration") this.constructible.add(target);
     this.reach(target);
     // The span of a variable's identifier includes its type annotation.
@@ -217,31 +205,27 @@ class Collector {
       const list = (typeParameters as t.TSTypeParameterDeclaration | undefined)?.params ?? [];
       const parameters = list.map((parameter) => `${parameter.name.name} = unknown`).join(", ");
       const code = `declare class ${name}${parameters && `<${parameters}>`} {}`;
-      return { ...about, code, commentedCode: code, references: [], isInternal: true };
+      return { ...about, code, references: [], isInternal: true };
     }
-    const unique: Naming = (target) => this.names.get(target) as string;
     const targets = new Set(edits.flatMap(({ text }) => (typeof text === "string" ? [] : text)));
     targets.delete(declaration);
-    const printAll = (all: readonly Edit[], naming: Naming): string =>
-      statements.map(({ node }) => print(module.text, node, all, naming)).join("\n");
     return {
       ...about,
-      code: printAll([...edits, ...module.comments.map((comment) => replace(comment, ""))], unique),
-      commentedCode: printAll(edits, (target) => target.name),
-      references: [...targets].map(unique).sort(),
+      code: statements.map(({ node }) => print(module.text, node, edits)).join("\n"),
+      references: [...targets].map((target) => this.names.get(target) as string).sort(),
       isInternal: false,
     };
   }
 }
 
-function print(source: string, node: t.Node, edits: readonly Edit[], naming: Naming): string {
+function print(source: string, node: t.Node, edits: readonly Edit[]): string {
   // A type that was imported under another name may now have that of a type parameter.
-  const used = new Set(edits.flatMap(({ text }) => (typeof text === "string" ? [] : naming(text))));
+  const used = new Set(edits.flatMap(({ text }) => (typeof text === "string" ? [] : text.name)));
   let position = node.start ?? 0;
   let code = "";
   for (const { start, end, text, isParameter } of edits.toSorted((a, b) => a.start - b.start)) {
     if (start < position || end > (node.end ?? 0)) continue;
-    const name = typeof text === "string" ? text : naming(text);
+    const name = typeof text === "string" ? text : text.name;
     code += source.slice(position, start) + (isParameter && used.has(name) ? `T${name}` : name);
     position = end;
   }
@@ -267,9 +251,4 @@ function referenceIn(node: t.Node): t.Identifier | undefined {
 function walk(node: t.Node, visit: (node: t.Node) => boolean): void {
   if (!visit(node)) return;
   for (const child of Object.values(node).flat()) if (typeof child?.type === "string") walk(child, visit);
-}
-
-function importStatement({ from, name }: Import, local: string): string {
-  const specifier = name === local ? name : `${name} as ${local}`;
-  return `import type ${name === "*" ? specifier : `{ ${specifier} }`} from "${from}";`;
 }
