@@ -1,12 +1,32 @@
 import type { Micros } from "../core/base/units.ts";
 import type { MachineCounts, RunResult } from "../sim/engine/scenario.ts";
-import { withStandardKeys } from "../sim/faults/released-names.ts";
-import { calmSettings, type FaultSettings, knobPaths } from "../sim/faults/settings.ts";
+import { calmSettings, type FaultSettings, type KnobPath, knobPaths } from "../sim/faults/settings.ts";
 import type { Decision } from "../sim/world/decisions.ts";
 
 const decisionFormat = 1;
 /** Per kind, because their addresses share a subnet. */
 const machinesMax = 250;
+
+/** The names that settings have in the files of releases up to 0.3. */
+const formerSettings: ReadonlyMap<string, KnobPath> = new Map([
+  ["nemesis.rot", "nemesis.corruptLog"],
+  ["nemesis.rotTail", "nemesis.corruptSuffix"],
+  ["nemesis.closedRot", "nemesis.corruptAfterShutdown"],
+  ["nemesis.cutTail", "nemesis.crashDuringTruncation"],
+  ["nemesis.lostCut", "nemesis.loseTruncation"],
+  ["nemesis.mendingError", "nemesis.repairError"],
+  ["nemesis.lostMending", "nemesis.loseRepair"],
+  ["nemesis.outrun", "nemesis.delayVoteRequests"],
+  ["nemesis.rivalTails", "nemesis.divergentSuffixes"],
+  ["nemesis.muteHeir", "nemesis.isolateTransferee"],
+  ["nemesis.crowd", "nemesis.sessionStorm"],
+  ["nemesis.lull", "nemesis.idleClients"],
+  ["nemesis.orderlyRestart", "nemesis.gracefulRestart"],
+  ["nemesis.formerAnswers", "nemesis.staleTermResponses"],
+  ["nemesis.heldAnswers", "nemesis.delayHeartbeatResponses"],
+  ["nemesis.foundingCrash", "nemesis.crashDuringBootstrap"],
+  ["nemesis.secondProcess", "nemesis.duplicateProcess"],
+]);
 
 interface Regression {
   /** A hash of the hosts and the faults. */
@@ -106,7 +126,9 @@ function isCounts(value: unknown): value is MachineCounts {
 
 function settingsOf(value: unknown): FaultSettings | string {
   if (typeof value !== "object" || value === null) return "settings is missing";
-  const found = withStandardKeys(value) as Readonly<Record<string, unknown>>;
+  const found = Object.fromEntries(
+    Object.entries(value).map(([path, setting]) => [formerSettings.get(path) ?? path, setting]),
+  );
   const settings = calmSettings();
   for (const path of knobPaths) {
     // A file that predates a setting was written by a run without it.

@@ -45,8 +45,8 @@ export type {
   LedgerRange,
   OpenLedgerOptions,
 } from "./clients/ledgers/ledger-options.ts";
-export type { ReadHandle, ReadHandle as ReadLedger } from "./clients/ledgers/read-handle.ts";
-export type { WriteHandle, WriteHandle as WrittenLedger } from "./clients/ledgers/write-handle.ts";
+export type { ReadHandle } from "./clients/ledgers/read-handle.ts";
+export type { WriteHandle } from "./clients/ledgers/write-handle.ts";
 export { LockClient } from "./clients/locks/lock-client.ts";
 export type { Lock, LockClientOptions } from "./clients/locks/lock-options.ts";
 export { LogClient } from "./clients/log/log-client.ts";

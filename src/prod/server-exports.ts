@@ -7,7 +7,7 @@ export { SnapshotMap } from "../core/commitlog/snapshot-map.ts";
 export { EventStore } from "../core/events/event-store.ts";
 export type { CommandCodec, CommandOf, OutcomeOf } from "../core/program/codec.ts";
 export { jsonOutcome, Refusal } from "../core/program/json-outcome.ts";
-export type { LogPosition, LogPosition as Place } from "../core/program/program.ts";
+export type { LogPosition } from "../core/program/program.ts";
 export { Program } from "../core/program/program.ts";
 export type { StateMap } from "../core/program/state-map.ts";
 export type { Action, Authorise, Identity, Role } from "./platform/tls/tls-identity.ts";

@@ -33,7 +33,6 @@ export type {
   FaultBudgetKind,
   MachineAddress,
   MachinePorts,
-  NemesisWorld,
   NodeCount,
   NodeSpec,
   RunOptions,
@@ -46,11 +45,10 @@ export type {
   WorkloadPort,
   WorkloadWorld,
 } from "./engine/scenario.ts";
-export { noWorkload, noWorkload as nothingAsked } from "./engine/scenario.ts";
+export { checkerName, noWorkload } from "./engine/scenario.ts";
 export type {
   CreateService,
   FinalChecks,
-  FinalChecks as Examination,
   Role,
   ServiceWorld,
   SimService,
@@ -60,14 +58,10 @@ export type { Competitor, Cut, FaultControls } from "./faults/fault-controls.ts"
 export { SettingError } from "./faults/overrides.ts";
 export type { NemesisPlan, Pace } from "./faults/plan.ts";
 export type { Regime } from "./faults/regimes.ts";
-export { checkerName, type Disturbance } from "./faults/released-names.ts";
 export type { FaultRanges, FaultSettings, KnobPath } from "./faults/settings.ts";
 export { knobs } from "./faults/settings.ts";
 export type { ProgramPlan } from "./models/log/program/simulate-program.ts";
-export {
-  simulateProgram,
-  simulateProgram as rehearseProgram,
-} from "./models/log/program/simulate-program.ts";
+export { simulateProgram } from "./models/log/program/simulate-program.ts";
 export { SimRun } from "./run.ts";
 export { runSeed } from "./run-seed.ts";
 export type { Decision } from "./world/decisions.ts";

@@ -1,5 +1,4 @@
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
@@ -198,14 +197,11 @@ describe("e2e: the three clients", function () {
       expect(await texts(client.tail("withdrawn", { follow: false }))).to.deep.equal(["a", "b"]);
     });
 
-    it("keeps the released behaviour of read, except for options that would give a wrong result", async () => {
+    it("ends a cancelled read quietly, and rejects an unknown option", async () => {
       await client.create("released");
-      const warned = once(process, "warning");
-      await client.append("released", "x", { label: 1 } as never);
-      expect((await warned)[0].message).to.contain('ignores the unknown option "label"');
+      await client.append("released", "x");
       expect(await texts(client.read("released", { signal: AbortSignal.abort() }))).to.deep.equal([]);
-      expect(await texts(client.read("released", { follow: false, label: 1 } as never))).to.deep.equal(["x"]);
-      for (const name of ["form", "afterDlsn", "txid", "to"])
+      for (const name of ["form", "afterDlsn", "label"])
         expect(await faultOf(client.read("released", { [name]: 1 }).next()), name).to.equal(
           "bad-arguments never",
         );

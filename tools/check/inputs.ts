@@ -1,6 +1,5 @@
 /** The rules that say which files a step depends on. */
 import * as path from "node:path";
-import { checkerName } from "#sim/faults/released-names";
 import type { Observation } from "./tracer.ts";
 import type { Input, Tree } from "./tree.ts";
 
@@ -32,10 +31,9 @@ export function folderInputs(tree: Tree, folder: string): Input[] {
 
 /** The modules of the simulator that define or report a checker: those that quote its name, or are named after it. */
 export function checkerInputs(tree: Tree, checker: string): Input[] {
-  const name = checkerName({ checker });
   return tree.paths
     .filter((file) => /^(src\/sim|scenarios)\/.*\.ts$/.test(file))
-    .filter((file) => file.endsWith(`/${name}.ts`) || tree.text(file).includes(`"${name}"`))
+    .filter((file) => file.endsWith(`/${checker}.ts`) || tree.text(file).includes(`"${checker}"`))
     .map(asUsed);
 }
 

@@ -1,7 +1,6 @@
 /** The process that runs one seed of a scenario per message. */
 
 import type { Scenario } from "#sim/engine/scenario";
-import { checkerName } from "#sim/faults/released-names";
 import { runSeed } from "#sim/run-seed";
 import type { Counts, ScenarioAction } from "./step.ts";
 
@@ -11,6 +10,6 @@ process.on("message", async ({ scenario: name, seed }: ScenarioAction) => {
   if (scenario === undefined) throw new Error(`scenarios/${name}.ts exports no scenario of that name`);
   const { verdict, violation } = runSeed(scenario, seed);
   const failed = verdict === "pass" ? 0 : 1;
-  if (violation) console.log(`${verdict}: ${checkerName(violation)}: ${violation.message}`);
+  if (violation) console.log(`${verdict}: ${violation.checker}: ${violation.message}`);
   process.send?.({ passed: 1 - failed, failed, skipped: [] } satisfies Counts);
 });

@@ -1,7 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { UsageError } from "#prod/platform/process/usage-error";
 import { inParallel } from "#prod/platform/process/worker-pool";
-import { checkerName } from "#sim/faults/released-names";
 import { editsOf } from "./edits.ts";
 import type { Mutant } from "./mutant.ts";
 import { type MutantResult, type ShrunkResult, shrunkText } from "./result.ts";
@@ -139,7 +138,7 @@ export class MutantPool {
     let outcome: TrialOutcome = await runner.run(run, switchNumber);
     if (outcome.kind === "detected" && !(await this.passesUnmutated(run, shared))) {
       this.options.log(
-        `${edit.name}: ${run.scenario} seed ${run.seed} fails without the mutant too, so ${checkerName(outcome)} is not counted`,
+        `${edit.name}: ${run.scenario} seed ${run.seed} fails without the mutant too, so ${outcome.checker} is not counted`,
       );
       outcome = { ...outcome, kind: "unnoticed" };
     }
@@ -170,7 +169,7 @@ export class MutantPool {
       const { run, checker, verdict, message } = detection;
       const assertions = run.assertions ? ", with core's assertions on" : "";
       this.options.log(
-        `${name}: ${checkerName(detection)} in ${run.scenario} seed ${run.seed}, run ${runs}${assertions}\n  ${message}`,
+        `${name}: ${detection.checker} in ${run.scenario} seed ${run.seed}, run ${runs}${assertions}\n  ${message}`,
       );
       const shrunk = this.options.shrink ? { shrunk: await this.shrunk(this.ownCopyOf(task), run) } : {};
       const { scenario } = run;

@@ -1,5 +1,3 @@
-import { checkerName } from "#sim/faults/released-names";
-
 /** The result for one mutant. */
 export interface MutantResult {
   readonly name: string;
@@ -65,7 +63,7 @@ export function rowOf(mutant: MutantResult): readonly string[] {
     mutant.name,
     mutant.scenario ?? "-",
     String(mutant.seeds),
-    mutant.checker === null ? mutant.verdict : checkerName({ checker: mutant.checker }),
+    mutant.checker ?? mutant.verdict,
     mutant.seconds.toFixed(1),
     ...(mutant.shrunk === undefined ? [] : shrunkCells(mutant.shrunk)),
   ];
@@ -74,11 +72,11 @@ export function rowOf(mutant: MutantResult): readonly string[] {
 function shrunkCells(shrunk: ShrunkResult | null): readonly string[] {
   if (shrunk === null) return ["-", "-", "-", "-"];
   const { faults, machines, checker, seconds } = shrunk;
-  return [String(faults), String(machines), checkerName({ checker }), seconds.toFixed(1)];
+  return [String(faults), String(machines), checker, seconds.toFixed(1)];
 }
 
 export function shrunkText({ faults, machines, checker, seconds }: ShrunkResult): string {
-  return `${faults} faults on ${machines} machines break ${checkerName({ checker })}; it took ${seconds.toFixed(1)} s`;
+  return `${faults} faults on ${machines} machines break ${checker}; it took ${seconds.toFixed(1)} s`;
 }
 
 export const columns: readonly string[] = ["mutant", "scenario", "runs", "checker", "seconds"];

@@ -89,7 +89,6 @@ export function ledgerProgram(finish: Finish = () => undefined): Command {
   const bookies = wholeNumber(1, 255);
 
   withSourceOptions(define("create", "Create a ledger, append to it, close it and print its id."), "entry")
-    .alias("append")
     .option("--password <text>", "readers must give it (default: empty)")
     .option("--ensemble <n>", "the bookies that share the entries (default: 3)", bookies)
     .option("--write-quorum <n>", "how many store each entry (default: the ensemble)", bookies)
@@ -105,7 +104,6 @@ export function ledgerProgram(finish: Finish = () => undefined): Command {
     (id: bigint, values: Values, command: Command) => act(command, (run) => info(run, id, values)),
   );
   withId(define("read", "Read a ledger's entries. Only --recover fences its writer."))
-    .alias("tail")
     .option("--from <n>", "the first entry (default: 0)", wholeNumber(0))
     .option("--to <n>", "the last entry", wholeNumber(0))
     .option("-f, --follow", "wait for new entries until the ledger is closed")

@@ -121,7 +121,6 @@ export function topicProgram(finish: Finish = () => undefined): Command {
       return act(command, (run, client) => send(run, client, topic, source, values));
     });
   named("tail", "Read the messages of all queues, oldest first. No consumer group's offset is changed.")
-    .alias("consume")
     .option("-n, --last <n>", "begin with the last n messages", wholeNumber(0))
     .option("--count <n>", "stop after n messages", wholeNumber(1))
     .option("-f, --follow", "wait for new messages")

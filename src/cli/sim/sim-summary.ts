@@ -1,7 +1,6 @@
 import type { RunResult, RunViolation, Scenario, Verdict } from "../../sim/engine/scenario.ts";
 import { type Situation, situations } from "../../sim/engine/situations.ts";
 import { faultDescriptions, type NemesisFault } from "../../sim/faults/catalogue.ts";
-import { addAliasKeys } from "../../sim/faults/released-names.ts";
 import { Counts } from "./sim-counts.ts";
 import { Medians } from "./sim-medians.ts";
 import { mostSerious, rate } from "./sim-report.ts";
@@ -100,7 +99,7 @@ export class Summary {
       eventsPerSecond: rate(this.events, wallMs),
       faults: this.faultCounts,
       situations: this.situations.json,
-      disturbances: addAliasKeys(this.nemesisFaults.json, true),
+      disturbances: this.nemesisFaults.json,
       missed: this.missed,
       medians: this.medians.json,
       belowFloor: this.belowFloor,

@@ -14,7 +14,6 @@ import {
 } from "../../sim/engine/scenario.ts";
 import { faultNames } from "../../sim/faults/catalogue.ts";
 import { regimeNames } from "../../sim/faults/regimes.ts";
-import { withStandardKeys } from "../../sim/faults/released-names.ts";
 import { knobPaths } from "../../sim/faults/settings.ts";
 import { prodScenarios } from "./prod-scenarios.ts";
 
@@ -157,13 +156,13 @@ function flawOf(value: unknown): string | undefined {
   if (typeof scenario.workload !== "object" || scenario.workload === null)
     return "its scenario has no `workload`; use `noWorkload` for an empty one";
   return (
-    unknownIn("faults", withStandardKeys(faults ?? {}), knobPaths) ??
+    unknownIn("faults", faults ?? {}, knobPaths) ??
     unknownIn(
       "regimes",
       Object.fromEntries([scenario.regimes ?? []].flat().map((name) => [name, true])),
       regimeNames,
     ) ??
-    unknownIn("disturbances", withStandardKeys(disturbances ?? {}), faultNames)
+    unknownIn("disturbances", disturbances ?? {}, faultNames)
   );
 }
 

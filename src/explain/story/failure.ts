@@ -1,6 +1,5 @@
 import type { History } from "../../sim/engine/history.ts";
 import type { RunViolation } from "../../sim/engine/scenario.ts";
-import { checkerName } from "../../sim/faults/released-names.ts";
 import { spanText } from "./event-text.ts";
 import { type Focus, focusOf, momentsThatMatter, timesPattern } from "./focus.ts";
 import { timeHead, wrapped } from "./lines.ts";
@@ -109,5 +108,5 @@ function whereText({ atMicros }: RunViolation, { objects, group, nodes, term, en
 
 function foundBy({ checker, message }: RunViolation): string {
   if (checker === "assertion") return `an assertion in the node's own code: "${message}"`;
-  return checker === "exception" ? "an uncaught error" : `the checker ${checkerName({ checker })}`;
+  return checker === "exception" ? "an uncaught error" : `the checker ${checker}`;
 }

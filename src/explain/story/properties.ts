@@ -1,5 +1,4 @@
 import type { RunViolation } from "../../sim/engine/scenario.ts";
-import { checkerName } from "../../sim/faults/released-names.ts";
 
 /** Which events explain a violation of the property. */
 export type Subject = "votes" | "entries" | "clients" | "service";
@@ -839,7 +838,7 @@ export function propertyOf({ checker, message }: Pick<RunViolation, "checker" | 
       properties[assertedProperties[message] ?? ""] ?? { subject: "entries", sentence: asSentence(message) }
     );
   // A custom service has its own checkers.
-  return properties[checkerName({ checker })] ?? { subject: "service", sentence: checker };
+  return properties[checker] ?? { subject: "service", sentence: checker };
 }
 
 function asSentence(invariant: string): string {

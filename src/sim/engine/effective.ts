@@ -1,6 +1,6 @@
+import { checkedPath } from "../faults/overrides.ts";
 import { drawIntervals, type NemesisPlan } from "../faults/plan.ts";
 import { drawRegimes } from "../faults/regimes.ts";
-import { withStandardKeys } from "../faults/released-names.ts";
 import { drawSettings, type FaultSettings } from "../faults/settings.ts";
 import type { SeededRandom } from "../world/random.ts";
 import type { Scenario, WorkloadOptions } from "./scenario.ts";
@@ -32,18 +32,22 @@ function withRandomRates(plan: NemesisPlan): NemesisPlan {
 /**
  * The settings that a seed picks for a scenario: fault probabilities, nemesis intervals and workload
  * intervals.
+ * @throws SettingError if the scenario names an unknown fault.
  */
 export function settingsOf(scenario: Scenario, random: SeededRandom): FaultSettings {
   const { faults, disturbances = {}, workload } = scenario;
+  // A misspelled fault would never be injected, and the run would pass.
+  for (const path of Object.keys(faults ?? {})) checkedPath(path);
+  for (const name of Object.keys(disturbances)) checkedPath(`nemesis.${name}`);
   const load = {
     "load.sessionSpan": workload.sessionSpan ?? 0,
     "load.transferEvery": workload.transferEvery ?? 0,
   };
   return drawSettings(
     {
-      ...withStandardKeys(faults),
+      ...faults,
       ...load,
-      ...drawIntervals(withStandardKeys(disturbances), random),
+      ...drawIntervals(disturbances, random),
       ...drawRegimes(scenario, random),
     },
     random,

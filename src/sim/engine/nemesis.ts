@@ -282,10 +282,6 @@ export class Nemesis<Hosts extends MachineKinds = MachineKinds> implements Fault
     this.after(lasting, () => this.cluster.reusedAddresses.restore(node));
   }
 
-  crowd(group: GroupId): void {
-    this.sessionStorm(group);
-  }
-
   sessionStorm(group: GroupId): void {
     if (this.ended) return;
     this.world.count("crowd");
@@ -307,10 +303,6 @@ export class Nemesis<Hosts extends MachineKinds = MachineKinds> implements Fault
     if (fail) this.world.count("read-outage");
     this.world.trace.fault(node, fail ? "read-outage" : "readable", "");
     this.cluster.diskOf(node).readsFail = fail;
-  }
-
-  hush(lasting: Micros): void {
-    this.pauseClients(lasting);
   }
 
   pauseClients(lasting: Micros): void {

@@ -14,7 +14,6 @@ import type { NemesisFault } from "../faults/catalogue.ts";
 import type { Burst, FaultControls } from "../faults/fault-controls.ts";
 import type { NemesisPlan } from "../faults/plan.ts";
 import type { Regime } from "../faults/regimes.ts";
-import type { Disturbance } from "../faults/released-names.ts";
 import type { FaultRanges, FaultSettings } from "../faults/settings.ts";
 import type { Decision } from "../world/decisions.ts";
 import type { SimProcess } from "../world/process.ts";
@@ -123,9 +122,6 @@ export interface Scenario {
   /** Schedules custom faults that the catalogue does not have. Called once, at the start of a run. */
   nemesis?(world: FaultControls): void;
 }
-
-/** The former name of `FaultControls`. */
-export type NemesisWorld = FaultControls;
 
 /** The ports of a simulated process. */
 export interface MachinePorts extends NodePorts {
@@ -284,9 +280,13 @@ export interface RunOptions {
   readonly createWorkload?: CreateWorkload;
 }
 
+/** The name of the checker that found a violation. */
+export function checkerName({ checker }: { readonly checker: string }): string {
+  return checker;
+}
+
 /** The violation that ended a run, and its simulated time. */
 export interface RunViolation extends Pick<Violation, "message" | "explanation" | "about"> {
-  /** The name under which the checker was first released. `checkerName` returns the one that reports use. */
   readonly checker: string;
   readonly atMicros: Micros;
 }
@@ -319,7 +319,7 @@ export interface RunResult {
   /** How often each rare situation occurred. */
   readonly situations: Readonly<Partial<Record<Situation, number>>>;
   /** How often each nemesis fault was injected. */
-  readonly disturbances: Readonly<Partial<Record<Disturbance, number>>>;
+  readonly disturbances: Readonly<Partial<Record<NemesisFault, number>>>;
   readonly atEnd: readonly NodeAtEnd[];
 }
 

@@ -5,7 +5,6 @@ import { faultNames, isServiceFault, kindOf, type NemesisFault } from "../faults
 import { machineFaults } from "../faults/machine/all.ts";
 import { parseOverrides } from "../faults/overrides.ts";
 import { type FaultStarts, startFaults } from "../faults/plan.ts";
-import { addAliasKeys, checkerAliases, withStandardKeys } from "../faults/released-names.ts";
 import { drawSettings, type FaultSettings, healSettings, knobPaths } from "../faults/settings.ts";
 import { SeededRandom } from "../world/random.ts";
 import { World } from "../world/world.ts";
@@ -68,11 +67,11 @@ export class Simulation {
     this.random = new SeededRandom(seed);
     const overrides = parseOverrides(options.overrides ?? {});
     const drawn = options.settings ?? settingsOf(this.scenario, this.random);
-    this.settings = addAliasKeys(drawSettings(withStandardKeys(drawn), this.random, overrides));
+    this.settings = drawSettings(drawn, this.random, overrides);
     const { decisions } = options;
     this.world = new World({
       seed,
-      settings: addAliasKeys({ ...this.settings }),
+      settings: { ...this.settings },
       recording: decisions !== undefined,
       replay: decisions === "record" ? undefined : decisions,
       faultKinds: options.faultKinds,
@@ -125,7 +124,7 @@ export class Simulation {
       startFaults(
         nemesis,
         { ...machineFaults, ...modelFaults },
-        withStandardKeys(scenario.disturbances ?? {}),
+        scenario.disturbances ?? {},
         (name) => {
           injections[name] = (injections[name] ?? 0) + 1;
         },
@@ -184,7 +183,7 @@ export class Simulation {
       faults: Object.fromEntries([...world.faults].sort(([a], [b]) => (a < b ? -1 : 1))),
       traceHash: world.hash.digest(),
       settings: this.settings,
-      disturbances: addAliasKeys({ ...injections }),
+      disturbances: { ...injections },
       ...(this.options.decisions !== undefined && { decisions: world.decisions.made }),
       ...(violation && { violation }),
     };
@@ -242,7 +241,7 @@ export class Simulation {
     // Services identify their servers by address. Any other text may be a user's own.
     const named = (text: string): string => (about && text ? this.world.network.withNames(text) : text);
     this.violation = {
-      checker: checkerAliases.get(checker) ?? checker,
+      checker,
       message: named(message),
       explanation: named(explanation),
       ...(about && { about: about.map(named) }),

@@ -172,8 +172,6 @@ export interface FaultControls {
   competitor(objects: readonly string[]): Competitor | undefined;
   /** Connects more new clients to a group than the nodes retain sessions for. */
   sessionStorm(group: GroupId): void;
-  /** An alias of `sessionStorm`. */
-  crowd(group: GroupId): void;
   /** Every client issues a burst of requests. */
   burst(what: Burst): void;
   /** The next operation of this kind on the node's disk fails with an I/O error. */
@@ -182,8 +180,6 @@ export interface FaultControls {
   failReads(node: NodeId, fail: boolean): void;
   /** Clients make no new calls for this long. */
   pauseClients(lasting: Micros): void;
-  /** An alias of `pauseClients`. */
-  hush(lasting: Micros): void;
   /** The next sync of this file on the node fails. */
   failSyncOf(node: NodeId, path: string): void;
 }

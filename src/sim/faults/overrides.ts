@@ -1,4 +1,3 @@
-import { withStandardKeys } from "./released-names.ts";
 import { type FaultSettings, type KnobPath, knobPaths, parseKnob } from "./settings.ts";
 
 /** A setting that is unknown or has an invalid value. */
@@ -21,8 +20,8 @@ export class SettingError extends Error {
  */
 export function parseOverrides(overrides: Readonly<Record<string, string>>): Partial<FaultSettings> {
   const parsed: Partial<FaultSettings> = {};
-  for (const [path, text] of Object.entries(withStandardKeys(overrides))) {
-    if (!isKnobPath(path)) throw new SettingError(path, true, `unknown setting ${path}`);
+  for (const [name, text] of Object.entries(overrides)) {
+    const path = checkedPath(name);
     const value = parseKnob(path, text);
     if (typeof value === "string") throw new SettingError(path, false, `${path}=${text}: expected ${value}`);
     parsed[path] = value;
@@ -30,6 +29,8 @@ export function parseOverrides(overrides: Readonly<Record<string, string>>): Par
   return parsed;
 }
 
-function isKnobPath(path: string): path is KnobPath {
-  return (knobPaths as readonly string[]).includes(path);
+/** @throws SettingError unless a setting has this path. */
+export function checkedPath(path: string): KnobPath {
+  if ((knobPaths as readonly string[]).includes(path)) return path as KnobPath;
+  throw new SettingError(path, true, `unknown setting ${path}`);
 }

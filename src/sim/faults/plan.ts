@@ -11,7 +11,6 @@ import {
 import type { FaultControls } from "./fault-controls.ts";
 import type { DurationOption, Every } from "./helpers.ts";
 import type { PartitionKind } from "./machine/partition.ts";
-import type { Disturbance } from "./released-names.ts";
 import type { FaultSettings } from "./settings.ts";
 
 /** Enabled in about half of the runs, with a mean interval between half and twice `about`. */
@@ -47,7 +46,7 @@ interface Details {
   readonly fullDisk: DurationOption & { readonly freeMax?: number };
 }
 
-type DetailsOf<Name extends Disturbance> = Name extends keyof Details ? Details[Name] : object;
+type DetailsOf<Name extends NemesisFault> = Name extends keyof Details ? Details[Name] : object;
 
 /** The value of a service's knob, or a list from which the seed picks it. 0 disables the fault. */
 type Rate<Name extends ServiceFaultName> = {
@@ -56,7 +55,7 @@ type Rate<Name extends ServiceFaultName> = {
 
 /** The faults of a scenario, and their schedules. */
 export type NemesisPlan = {
-  readonly [name in Exclude<Disturbance, ServiceFaultName>]?: Pace & DetailsOf<name>;
+  readonly [name in Exclude<NemesisFault, ServiceFaultName>]?: Pace & DetailsOf<name>;
 } & { readonly [name in ServiceFaultName]?: Rate<name> };
 
 type Start<Name extends NemesisFault> = (

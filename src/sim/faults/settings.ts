@@ -1,8 +1,7 @@
 import { type Micros, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import type { SeededRandom } from "../world/random.ts";
 import type { WorldKnob } from "../world/settings.ts";
-import { faultDescriptions, faultNames, isOccasional } from "./catalogue.ts";
-import { addAliasKeys, type Disturbance } from "./released-names.ts";
+import { faultDescriptions, faultNames, isOccasional, type NemesisFault } from "./catalogue.ts";
 
 /** A knob's dotted path, as `--override` names it. */
 export type KnobPath =
@@ -27,7 +26,7 @@ export type KnobPath =
   | NemesisKnob;
 
 /** The mean interval between two injections of a fault, or its opportunities per injection. 0 disables it. */
-export type NemesisKnob = `nemesis.${Disturbance}`;
+export type NemesisKnob = `nemesis.${NemesisFault}`;
 
 export type KnobUnit = "probability" | "time" | "bytes" | "count" | "ppm";
 
@@ -63,7 +62,7 @@ const nemesisKnobs = Object.fromEntries(
 ) as { readonly [path in NemesisKnob]: Knob };
 
 /** Every random fault and nemesis fault, with its fault-free value. Times are microseconds. */
-export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
+export const knobs: { readonly [path in KnobPath]: Knob } = {
   "network.latencyMin": time(200, "minimum one-way delay of a frame"),
   "network.latencyMax": time(1_500, "maximum normal one-way delay of a frame"),
   "network.slow": probability("a frame is delayed"),
@@ -204,7 +203,7 @@ export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
   "process.bytesPerSecond": rate("bytes that a process can send or receive in a second of CPU time"),
   // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,
-});
+};
 
 export function isNemesisKnob(path: KnobPath): path is NemesisKnob {
   return path in nemesisKnobs;

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { guardApi } from "#check/api/guard";
 
 const index = `
-export { Client, Program, type Options, type Options as Settings } from "./client.ts";
+export { Client, Program, type Options } from "./client.ts";
 /** Connects. */
 export declare function connect(address: string | Date, retries?: number): void;
 `;
@@ -78,11 +78,10 @@ describe("the API guard", () => {
     expect(guardApi(root, "write")).to.deep.equal(["src/client.ts: the export Program has no doc comment."]);
   });
 
-  it("writes a reference with comments, aliases and supporting types, but no private members", () => {
+  it("writes a reference with comments and supporting types, but no private members", () => {
     const reference = read("docs/API.md");
     expect(reference).to.include("### Client\n\nA client.\n\nThrows RangeError for a negative timeout.");
     expect(reference).to.include("  /** Default: 10. */\n  readonly timeoutMs?: number;");
-    expect(reference).to.include("[Settings](#options) (an alias of Options)");
     expect(reference.split("## Supporting types")[1]).to.include("### Entry");
     expect(reference).to.not.include("socket");
   });

@@ -25,7 +25,6 @@ export interface Import {
 export interface Module {
   readonly file: string;
   readonly text: string;
-  readonly comments: readonly t.Comment[];
   readonly locals: Map<string, Declaration | Import>;
   /** `from` is undefined for a local name. */
   readonly exports: Map<string, { readonly from?: string; readonly name: string; readonly isType: boolean }>;
@@ -77,11 +76,11 @@ export class Modules {
 }
 
 function parseModule(file: string, text: string): Module {
-  const { program, comments } = parse(text, {
+  const { program } = parse(text, {
     sourceType: "module",
     plugins: [["typescript", { dts: true }]],
   });
-  const module: Module = { file, text, comments: comments ?? [], locals: new Map(), exports: new Map() };
+  const module: Module = { file, text, locals: new Map(), exports: new Map() };
   for (const statement of program.body) {
     if (statement.type === "ImportDeclaration") addImports(module, statement);
     else if (statement.type !== "ExportNamedDeclaration") declare(module, statement, docComment(statement));

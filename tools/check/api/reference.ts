@@ -41,10 +41,7 @@ export function formatReference({ entryPoints, items }: Surface): string {
     const list = (title: string, isType: boolean): string[] => {
       const links = exports
         .filter((entry) => entry.isType === isType)
-        .map(
-          ({ name, item }) =>
-            link(name, item.name) + (name === item.declaredName ? "" : ` (an alias of ${item.declaredName})`),
-        );
+        .map(({ name, item }) => link(name, item.name));
       return links.length > 0 ? [`**${title}:** ${links.join(", ")}.`] : [];
     };
     const ordered = exports.toSorted((a, b) => Number(a.isType) - Number(b.isType));

@@ -130,12 +130,9 @@ export function checkedSource<T extends object>(source: T): T {
   throw new LogError("bad-configuration", `the entries are ${kindOf(source)}; allowed: an iterable of them`);
 }
 
-/** All supported runtimes have this method, but the compiler's library predates it. */
-type Text = string & { isWellFormed(): boolean };
-
 /** @throws LogError bad-configuration. */
 export function checkedUnicode(text: string, what = "an entry"): string {
-  if ((text as Text).isWellFormed()) return text;
+  if (text.isWellFormed()) return text;
   throw new LogError(
     "bad-configuration",
     `${what} is text with a lone surrogate, which UTF-8 cannot encode; allowed: well-formed text, or bytes`,
@@ -170,22 +167,19 @@ export function checkedObject<T extends object>(what: string, value: T): T {
   throw new LogError("bad-configuration", `${what} is ${kindOf(value)}; allowed: an object`);
 }
 
-/**
- * @param ignored names that are accepted, but not offered.
- * @throws LogError bad-configuration for an unknown key, which would otherwise be ignored silently.
- */
-export function checkKeys(value: object, known: readonly string[], ignored: readonly string[] = []): void {
-  const unknown = Object.keys(value).find((key) => !known.includes(key) && !ignored.includes(key));
+/** @throws LogError bad-configuration for an unknown key, which would otherwise be ignored silently. */
+export function checkKeys(value: object, known: readonly string[]): void {
+  const unknown = Object.keys(value).find((key) => !known.includes(key));
   if (unknown !== undefined) throw unknownOption(unknown, known);
 }
 
 /** Whether other systems' clients use an option like this to make a write conditional, or to deduplicate it. */
-export function isWriteCondition(name: string): boolean {
+function isWriteCondition(name: string): boolean {
   const condition = /expect|idempoten|dedup|revision|version$|^if(none)?match$|^(msg|message|job)id$/i;
   return condition.test(name.replace(/[_-]/g, ""));
 }
 
-export function unknownOption(name: string, known: readonly string[]): LogError {
+function unknownOption(name: string, known: readonly string[]): LogError {
   const advice =
     isWriteCondition(name) && !known.some(isWriteCondition)
       ? " This call cannot check a version or deduplicate by a key: use EventClient.append with expectedVersion."
@@ -202,11 +196,8 @@ export function checkedText(what: string, value: string): string {
   throw new LogError("bad-configuration", `${what} is ${kindOf(value)}; allowed: a string`);
 }
 
-/** Released versions accepted these in every call of a `LogClient`, so programs may share one object of options. */
-const sharedOptionNames = ["linearizable", "from", "follow"];
-
 /**
- * Checks the option names of a `LogClient` call.
+ * Checks the option names of a call.
  * @param names its options besides `timeoutMs` and `signal`.
  * @throws LogError bad-configuration.
  */
@@ -214,7 +205,7 @@ export function checkedSignal(
   options: { readonly signal?: AbortSignal },
   names: readonly string[] = [],
 ): AbortSignal | undefined {
-  checkKeys(checkedObject("options", options), [...names, "timeoutMs", "signal"], sharedOptionNames);
+  checkKeys(checkedObject("options", options), [...names, "timeoutMs", "signal"]);
   return checkedAbortSignal(options.signal);
 }
 

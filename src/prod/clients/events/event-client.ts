@@ -66,7 +66,7 @@ export class EventClient<Event = unknown> {
     events: readonly Event[],
     options: AppendEventsOptions,
   ): Promise<AppendedEvents> {
-    const limits = checkedLimits(options, { names: ["expectedVersion", "id"] }, this.timeoutMs);
+    const limits = checkedLimits(options, this.timeoutMs, ["expectedVersion", "id"]);
     const id = options?.id ?? randomUUID();
     const append = newAppend(stream, events, { id, expectedVersion: options?.expectedVersion });
     return await promisedTask(this.writer.append(this.logWithin(limits), append));
@@ -85,7 +85,7 @@ export class EventClient<Event = unknown> {
     stream: string,
     options: ReadEventsOptions,
   ): AsyncGenerator<Commit<Event>, void, undefined> {
-    const limits = checkedLimits(options, { names: ["afterVersion", "after"] }, this.timeoutMs);
+    const limits = checkedLimits(options, this.timeoutMs, ["afterVersion", "after"]);
     const after = options.after ?? undefined;
     if (after !== undefined && (typeof after !== "object" || options.afterVersion !== undefined))
       throw new EventFault("bad-arguments", "pass either a commit as after, or a version as afterVersion");
@@ -112,11 +112,7 @@ export class EventClient<Event = unknown> {
     ended: Error,
     options: TailEventsOptions,
   ): AsyncGenerator<Commit<Event>, void, undefined> {
-    const { signal, timeoutMs } = checkedLimits(
-      options,
-      { names: ["from", "after", "follow"] },
-      this.timeoutMs,
-    );
+    const { signal, timeoutMs } = checkedLimits(options, this.timeoutMs, ["from", "after", "follow"]);
     // A tail that follows the log waits for the servers without limit.
     const limits = { signal: end.signal, timeoutMs: options.follow === false ? timeoutMs : undefined };
     // The log's last entry may be a refused append.

@@ -3,7 +3,6 @@ import type { LedgerClientLimits } from "../../../core/ledger/client/limits.ts";
 import { denialOf } from "../../../core/ledger/denial.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import type { Turns } from "../../platform/process/turn.ts";
-import type { OptionRules } from "../common/call-options.ts";
 import type { CallLimits, Calls } from "../common/calls.ts";
 import type { CallOptions } from "../common/client-options.ts";
 
@@ -16,7 +15,7 @@ export interface ClientContext {
   /** See `ZookeeperMetadata.awaited`. */
   readonly awaitedMetadata: () => string | undefined;
   /** Checks a call's options. @throws LedgerFault bad-arguments. */
-  readonly callLimits: (options: CallOptions | undefined, rules: OptionRules) => CallLimits;
+  readonly callLimits: (options: CallOptions | undefined, names?: readonly string[]) => CallLimits;
 }
 
 /** What a call of a handle that times out was waiting for. */

@@ -6,7 +6,7 @@ import { LedgerFault } from "../../../core/ledger/fault.ts";
 import { SystemClock } from "../../platform/ports/clock.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
 import { Turns } from "../../platform/process/turn.ts";
-import { checkedLimits, tolerantCall } from "../common/call-options.ts";
+import { checkedLimits } from "../common/call-options.ts";
 import { type CallLimits, Calls, type RunningCall } from "../common/calls.ts";
 import {
   checkedObject,
@@ -72,7 +72,7 @@ export class LedgerClient {
       limits: this.ledgers.limits,
       isClosed: () => this.isClosed,
       awaitedMetadata: () => this.metadata.awaited,
-      callLimits: (given, rules) => argument(() => checkedLimits(given, rules, timeoutMs)),
+      callLimits: (given, names) => argument(() => checkedLimits(given, timeoutMs, names)),
     };
     this.metadata.retryWindow = () => this.context.calls.retryWindow();
   }
@@ -82,7 +82,7 @@ export class LedgerClient {
    * ledger-exists, ...
    */
   async create(options: CreateLedgerOptions = {}): Promise<WriteHandle> {
-    const limits = this.context.callLimits(options, { names: createOptionNames });
+    const limits = this.context.callLimits(options, createOptionNames);
     const checked = checkedCreate(options);
     const writer = await this.call<LedgerWriter>(limits, (done, call) => {
       call.abandon = () => "an empty ledger may have been created";
@@ -101,7 +101,7 @@ export class LedgerClient {
    */
   async open(ledgerId: bigint | number, options: OpenLedgerOptions = {}): Promise<ReadHandle> {
     const id = checkedLedgerId(ledgerId);
-    const limits = this.context.callLimits(options, { names: openOptionNames });
+    const limits = this.context.callLimits(options, openOptionNames);
     const checked = checkedOpen(options);
     const reader = await this.call<LedgerReader>(limits, (done, call) => {
       call.waitingFor = () =>
@@ -116,7 +116,7 @@ export class LedgerClient {
   /** @returns whether the ledger existed. Its bookies reclaim the disk space later. */
   async delete(ledgerId: bigint | number, options?: CallOptions): Promise<boolean> {
     const id = checkedLedgerId(ledgerId);
-    return await this.call<boolean>(this.context.callLimits(options, tolerantCall), (done, call) => {
+    return await this.call<boolean>(this.context.callLimits(options), (done, call) => {
       call.abandon = () => `ledger ${id} may have been deleted`;
       this.ledgers.remove(id, done);
     });

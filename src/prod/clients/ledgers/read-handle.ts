@@ -3,7 +3,6 @@ import { EntryStream } from "../../../core/ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../../../core/ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
-import { tolerantCall } from "../common/call-options.ts";
 import type { CallLimits } from "../common/calls.ts";
 import type { CallOptions } from "../common/client-options.ts";
 import { withPromptClose } from "../common/tail-iterator.ts";
@@ -38,11 +37,6 @@ export class ReadHandle {
     return this.reader.lastAddConfirmed;
   }
 
-  /** An alias of `lastAddConfirmed`. */
-  get lastConfirmed(): number {
-    return this.lastAddConfirmed;
-  }
-
   /** The total size of a closed ledger's entries in bytes; 0 until it is closed. */
   get length(): number {
     return this.reader.metadata.length;
@@ -57,7 +51,7 @@ export class ReadHandle {
   async get(entryId: number, options?: CallOptions): Promise<LedgerEntry> {
     const wanted = checkedEntryId(entryId);
     const { reader } = this;
-    const entry = await this.call<Entry>(this.context.callLimits(options, tolerantCall), (done) => {
+    const entry = await this.call<Entry>(this.context.callLimits(options), (done) => {
       const read = (error: Error | undefined): void => {
         if (error !== undefined) return done(error, undefined as never);
         if (wanted <= reader.lastAddConfirmed) return reader.read(wanted, done);
@@ -72,7 +66,7 @@ export class ReadHandle {
 
   /** Fetches the last add confirmed of an open ledger from its bookies. @returns `lastAddConfirmed`. */
   async update(options?: CallOptions): Promise<number> {
-    return await this.updateWithin(this.context.callLimits(options, tolerantCall));
+    return await this.updateWithin(this.context.callLimits(options));
   }
 
   private updateWithin(limits: CallLimits): Promise<number> {
@@ -98,7 +92,7 @@ export class ReadHandle {
     range: LedgerRange,
     followsByDefault: boolean,
   ): AsyncGenerator<LedgerEntry, void, undefined> {
-    const { timeoutMs, signal } = this.context.callLimits(range, { names: rangeNames });
+    const { timeoutMs, signal } = this.context.callLimits(range, rangeNames);
     const options = checkedRange(range, followsByDefault);
     const left = new AbortController();
     const limits = { timeoutMs: options.follow ? undefined : timeoutMs, signal };

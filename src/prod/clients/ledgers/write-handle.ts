@@ -3,7 +3,6 @@ import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts"
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import { appendAll, type EntrySource } from "../common/append-all.ts";
 import { appendInOrder, type OrderedAppender } from "../common/append-in-order.ts";
-import { type OptionRules, plainCall, tolerantCall } from "../common/call-options.ts";
 import type { CallLimits } from "../common/calls.ts";
 import { checkedSource, copyOptions, EntryCopies } from "../common/client-input.ts";
 import type { CallOptions } from "../common/client-options.ts";
@@ -13,7 +12,7 @@ import type { AppendEntryOptions, LedgerEntry, LedgerRange } from "./ledger-opti
 import { ReadHandle } from "./read-handle.ts";
 
 /** A misspelt `entryId` cannot give a wrong result: a ledger that needs the id refuses the append. */
-const appendRules: OptionRules = { names: ["entryId"], decisive: [] };
+const appendOptionNames = ["entryId"];
 
 /** A ledger that this client created, and of which it is the only writer. */
 export class WriteHandle {
@@ -34,11 +33,6 @@ export class WriteHandle {
     return this.writer.lastAddConfirmed;
   }
 
-  /** An alias of `lastAddConfirmed`. */
-  get lastConfirmed(): number {
-    return this.lastAddConfirmed;
-  }
-
   /** The total size in bytes of the entries up to the last add confirmed. */
   get length(): number {
     return this.writer.length;
@@ -53,7 +47,7 @@ export class WriteHandle {
    */
   append(data: Uint8Array | string, options?: AppendEntryOptions): Promise<number> {
     try {
-      const limits = this.context.callLimits(options, appendRules);
+      const limits = this.context.callLimits(options, appendOptionNames);
       const payload = data instanceof Uint8Array ? data : argument(() => this.copies.of(data));
       const entryId = options?.entryId === undefined ? undefined : checkedEntryId(options.entryId);
       const canBeInterrupted = limits.timeoutMs !== undefined || limits.signal !== undefined;
@@ -107,7 +101,7 @@ export class WriteHandle {
     return appendAll(
       argument(() => checkedSource(entries)),
       () => {
-        const limits = { ...context.callLimits(given, plainCall), waitingFor: this.waitingFor };
+        const limits = { ...context.callLimits(given), waitingFor: this.waitingFor };
         return {
           signal: limits.signal,
           bodyOf: (data) => argument(() => this.copies.of(data)),
@@ -121,7 +115,7 @@ export class WriteHandle {
   /** With `deferredSync`: waits until all acknowledged entries are synced. @returns the last such entry. */
   async force(options?: CallOptions): Promise<number> {
     const { calls, callLimits } = this.context;
-    return await calls.run<number>(callLimits(options, tolerantCall), (done, call) => {
+    return await calls.run<number>(callLimits(options), (done, call) => {
       call.waitingFor = this.waitingFor;
       call.abandon = () => "the entries may or may not have been synced: call force again";
       this.writer.force(done);
@@ -153,7 +147,7 @@ export class WriteHandle {
    */
   async close(options?: CallOptions): Promise<number> {
     const { calls, callLimits } = this.context;
-    return await calls.run<number>(callLimits(options, tolerantCall), (done, call) => {
+    return await calls.run<number>(callLimits(options), (done, call) => {
       call.waitingFor = this.waitingFor;
       call.abandon = () => "the ledger may have been closed: call close again";
       this.writer.close(done);

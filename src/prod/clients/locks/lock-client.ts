@@ -9,7 +9,7 @@ import { Locks } from "../../../core/lock/locks.ts";
 import { SystemClock } from "../../platform/ports/clock.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
 import { Turns } from "../../platform/process/turn.ts";
-import { checkedLimits, plainCall } from "../common/call-options.ts";
+import { checkedLimits } from "../common/call-options.ts";
 import { Calls, type RunningCall } from "../common/calls.ts";
 import {
   checkedObject,
@@ -82,7 +82,7 @@ export class LockClient {
    */
   async acquire(name: string, options?: CallOptions): Promise<Lock> {
     const path = lockPath(argument(() => checkedText("the lock's name", name)));
-    const limits = argument(() => checkedLimits(options, plainCall, this.timeoutMs));
+    const limits = argument(() => checkedLimits(options, this.timeoutMs));
     return await this.calls.runAfter<void, Lock>(
       { ...limits, waitingFor: () => this.metadata.awaited },
       () => this.connected(),
@@ -123,9 +123,7 @@ export class LockClient {
   }
 
   private async awaitRemoval(removal: Promise<LockFault | undefined>, options?: CallOptions): Promise<void> {
-    const limits = argument(() =>
-      checkedLimits(options, plainCall, this.metadata.sessionTimeout / millisecond),
-    );
+    const limits = argument(() => checkedLimits(options, this.metadata.sessionTimeout / millisecond));
     await this.calls.run<void>({ ...limits, waitingFor: () => this.metadata.awaited }, (done, call) => {
       // A release in a `finally` block must not replace the block's own error with the news of an outage.
       if (options?.timeoutMs === undefined)

@@ -16,7 +16,7 @@ import { addAbortListener, removeAbortListener } from "../../platform/process/ab
 import type { Turns } from "../../platform/process/turn.ts";
 import { readTls } from "../../platform/tls/tls-files.ts";
 import { appendAll, type EntrySource, type Sized } from "../common/append-all.ts";
-import { checkedLimits, plainCall } from "../common/call-options.ts";
+import { checkedLimits } from "../common/call-options.ts";
 import { type CallLimits, Calls } from "../common/calls.ts";
 import {
   checkedAbortSignal,
@@ -62,7 +62,6 @@ const defaultTimeoutMs = 10_000;
 const defaultCloseTimeoutMs = 30_000;
 /** What a job in `sendAll` counts beside its data. */
 const jobOverheadBytes = 256;
-const sendRules = { names: jobOptionNames };
 
 /** What an interrupted call reports. */
 interface Progress {
@@ -158,7 +157,7 @@ export class QueueClient {
   send(topic: string, data: Uint8Array | string, options?: SendOptions): Promise<SentJob> {
     try {
       return argument(() => {
-        const limits = checkedLimits(options, sendRules, this.timeoutMs);
+        const limits = checkedLimits(options, this.timeoutMs, jobOptionNames);
         return this.sendChecked(checkedTopic(topic), checkedJob(this.copies, data, options), limits);
       });
     } catch (error) {
@@ -313,8 +312,8 @@ export class QueueClient {
     );
   }
 
-  private limits(options: CallOptions | undefined, names: readonly string[] = plainCall.names): CallLimits {
-    return argument(() => checkedLimits(options, { names }, this.timeoutMs));
+  private limits(options: CallOptions | undefined, names?: readonly string[]): CallLimits {
+    return argument(() => checkedLimits(options, this.timeoutMs, names));
   }
 
   private async run<T>(

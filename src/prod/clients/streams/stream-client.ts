@@ -19,7 +19,7 @@ import { promisedTask } from "../../platform/process/promised.ts";
 import { contextOf } from "../../platform/tls/tls-context.ts";
 import { appendAll, type EntrySource } from "../common/append-all.ts";
 import { appendInOrder, type OrderedAppender } from "../common/append-in-order.ts";
-import { checkedLimits, type OptionRules, plainCall, tolerantCall } from "../common/call-options.ts";
+import { checkedLimits } from "../common/call-options.ts";
 import { type CallLimits, Calls, type RunningCall } from "../common/calls.ts";
 import {
   checkedObject,
@@ -54,11 +54,8 @@ import type {
 } from "./stream-options.ts";
 
 const encoder = new TextEncoder();
-const appendRules: OptionRules = { names: ["txid"], decisive: ["txid"] };
-/** The options that determine which records a tail yields. */
-const selectingNames = ["from", "after", "follow", "recover"];
-const tailRules: OptionRules = { names: [...selectingNames, "copy"] };
-const readRules: OptionRules = { ...tailRules, decisive: [...selectingNames, "to", "txid", "dlsn"] };
+const appendOptionNames = ["txid"];
+const tailOptionNames = ["from", "after", "follow", "recover", "copy"];
 
 /**
  * The default timeout of `follow: false`. If a writer that still holds the stream's lock has not confirmed its
@@ -131,7 +128,7 @@ export class StreamClient {
     const effect = "the stream may or may not have been created, and calling create again is safe";
     return await this.run(
       stream,
-      this.limits(options, tolerantCall),
+      this.limits(options),
       ({ store }) => store.create(stream, randomUUID()),
       effect,
     );
@@ -139,7 +136,7 @@ export class StreamClient {
 
   /** The names of the streams, sorted. A nested stream has its full name, such as `orders/eu`. */
   async list(options?: CallOptions): Promise<readonly string[]> {
-    return await this.run("", this.limits(options, tolerantCall), ({ store }) => store.listNested());
+    return await this.run("", this.limits(options), ({ store }) => store.listNested());
   }
 
   /**
@@ -156,7 +153,7 @@ export class StreamClient {
       return yield* truncateStream(ports, stream, dlsn);
     }
     const effect = "the stream may or may not have been truncated, and calling truncate again is safe";
-    return await this.run(stream, this.limits(options, plainCall), truncate, effect);
+    return await this.run(stream, this.limits(options), truncate, effect);
   }
 
   /**
@@ -171,7 +168,7 @@ export class StreamClient {
       return true;
     }
     const effect = "the stream may have been deleted in part or in full, and calling delete again is safe";
-    return await this.run(stream, this.limits(options, plainCall), remove, effect);
+    return await this.run(stream, this.limits(options), remove, effect);
   }
 
   /**
@@ -184,7 +181,7 @@ export class StreamClient {
     try {
       checkName(stream);
       const payload = this.payloadOf(data);
-      const limits = this.limits(options, appendRules);
+      const limits = this.limits(options, appendOptionNames);
       const txid = options?.txid === undefined ? undefined : checkedTxid(options.txid);
       const canBeInterrupted = limits.timeoutMs !== undefined || limits.signal !== undefined;
       return canBeInterrupted ? this.write(stream, payload, txid, limits) : this.send(stream, payload, txid);
@@ -217,7 +214,7 @@ export class StreamClient {
     return appendAll(
       argument(() => checkedSource(records)),
       () => {
-        const limits = { ...this.limits(given, plainCall), waitingFor: () => this.awaitedProxy(stream) };
+        const limits = { ...this.limits(given), waitingFor: () => this.awaitedProxy(stream) };
         return {
           signal: limits.signal,
           bodyOf: (data) => this.payloadOf(data),
@@ -307,19 +304,19 @@ export class StreamClient {
    * `cancelled` when the signal is aborted, and `closed` when the client is.
    */
   tail(stream: string, options?: ReadStreamOptions): AsyncGenerator<StreamRecord, void, undefined> {
-    return this.records(() => this.checkedTail(stream, options, tailRules), []);
+    return this.records(() => this.checkedTail(stream, options), []);
   }
 
   /** As `tail`, but the loop ends without an error when the signal is aborted or the client is closed. */
   read(stream: string, options?: ReadStreamOptions): AsyncGenerator<StreamRecord, void, undefined> {
     const quietCodes = this.isClosed ? ["cancelled"] : ["cancelled", "closed"];
-    return this.records(() => this.checkedTail(stream, options, readRules), quietCodes);
+    return this.records(() => this.checkedTail(stream, options), quietCodes);
   }
 
-  private checkedTail(stream: string, given: ReadStreamOptions | undefined, rules: OptionRules): Tail {
+  private checkedTail(stream: string, given: ReadStreamOptions | undefined): Tail {
     checkName(stream);
     const options = argument(() => checkedObject("options", given ?? {}));
-    const { signal, timeoutMs = unconfirmedMsMax } = this.limits(options, rules);
+    const { signal, timeoutMs = unconfirmedMsMax } = this.limits(options, tailOptionNames);
     const follow = argument(() => checkedSwitch(options.follow ?? true, "follow"));
     return {
       stream,
@@ -403,8 +400,8 @@ export class StreamClient {
     }
   }
 
-  private limits(options: CallOptions | undefined, rules: OptionRules): CallLimits {
-    return argument(() => checkedLimits(options, rules, this.timeoutMs));
+  private limits(options: CallOptions | undefined, names?: readonly string[]): CallLimits {
+    return argument(() => checkedLimits(options, this.timeoutMs, names));
   }
 
   private awaitedServers(stream: string): string {

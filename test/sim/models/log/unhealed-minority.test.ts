@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import type { RunOptions, RunResult, Scenario } from "#sim/engine/scenario";
-import { checkerName } from "#sim/faults/released-names";
 import { runSeed } from "#sim/run-seed";
 import type { Decision } from "#sim/world/decisions";
 import { calm } from "../../support/calm.ts";
@@ -55,6 +54,6 @@ describe("a majority that is healed first", () => {
     ];
     const { verdict, violation } = run(3, { decisions });
     expect(verdict).to.equal("liveness");
-    expect(checkerName(violation)).to.equal("majority-makes-progress");
+    expect(violation.checker).to.equal("majority-makes-progress");
   });
 });
