@@ -1,5 +1,5 @@
 import { LogError } from "../base/errors.ts";
-import type { Dlsn } from "./dlsn.ts";
+import { compareDlsn, type Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 
 /** One log segment of a stream: a ledger that holds a range of its records. */
@@ -80,6 +80,11 @@ export function lastDlsnOf({ sequence, completed }: Segment): Dlsn | undefined {
   return completed && { segment: sequence, entryId: completed.lastEntryId, slot: completed.lastSlot };
 }
 
+/** Whether this result of `lastDlsnOf` shows that the segment had only control records. */
+export function isWithoutRecords({ entryId, slot }: Dlsn): boolean {
+  return entryId === 0 && slot < 0;
+}
+
 /** Where the retained records begin. If there are none, that is where the next segment will. */
 export function oldestPosition(all: readonly Segment[]): Dlsn {
   // Segments are read one by one, so those before a truncated one may still appear to be active.
@@ -89,9 +94,12 @@ export function oldestPosition(all: readonly Segment[]): Dlsn {
   return { segment: (all.at(-1)?.sequence ?? 0) + 1, entryId: 0, slot: 0 };
 }
 
-/** Whether `next` truncates more of a segment than `stored` does. */
+/** Whether `next` truncates more of a segment than `stored` does, or names an earlier last record of a truncated one. */
 export function hidesMore(next: Segment, stored: Segment): boolean {
-  if (stored.truncation === "truncated") return false;
+  if (stored.truncation === "truncated") {
+    const [last, storedLast] = [next, stored].map(lastDlsnOf);
+    return next.truncation === "truncated" && !!last && !!storedLast && compareDlsn(last, storedLast) < 0;
+  }
   const [a, b] = [next.minActive, stored.minActive];
   return next.truncation === "truncated" || (a.entryId - b.entryId || a.slot - b.slot) > 0;
 }

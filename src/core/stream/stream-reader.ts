@@ -8,10 +8,12 @@ import type { Entry } from "../ledger/protocol/entry.ts";
 import { AbandonedSegment } from "./abandoned-segment.ts";
 import { compareDlsn, type Dlsn, firstDlsn } from "./dlsn.ts";
 import { clientFaultOf, recordsDeleted, StreamFault } from "./fault.ts";
+import { lastUserRecord, withLastUserRecord } from "./last-record.ts";
 import { decodeRecords } from "./record.ts";
-import { lastDlsnOf, oldestPosition, type Segment } from "./segment.ts";
+import { isWithoutRecords, lastDlsnOf, oldestPosition, type Segment } from "./segment.ts";
 import { openAtLac, openLedger, type StreamPorts } from "./stream-ports.ts";
 import type { StreamSegments } from "./stream-store.ts";
+import { endOfStreamTxid } from "./takeover.ts";
 
 /** A record as delivered to readers. */
 export interface ReadRecord {
@@ -238,12 +240,28 @@ export class StreamReader {
   private *missesRecords(all: readonly Segment[], sequence: number): Task<boolean> {
     const { from, bound, stream } = this;
     if (!this.isPositioned || from.segment >= sequence) return false;
-    if (from.segment + 1 < sequence) return true;
-    const segment = all.find((one) => one.sequence === from.segment);
-    if (bound !== undefined && bound.ledgerId === segment?.ledgerId) return from.entryId <= bound.entryId;
-    const last = (segment && lastDlsnOf(segment)) ?? (yield* this.ports.store.lastForgotten(stream));
-    // The deletion of a stream completes its last segment as if it were empty.
-    return last?.segment !== from.segment || last.entryId < 0 || compareDlsn(last, from) >= 0;
+    const isBound = all.some((one) => one.sequence === from.segment && one.ledgerId === bound?.ledgerId);
+    if (isBound && bound !== undefined && from.entryId > bound.entryId) return false;
+    for (let deleted = sequence - 1; deleted >= from.segment; deleted--) {
+      const last = yield* this.lastOfDeleted(all.find((one) => one.sequence === deleted));
+      if (last === undefined) {
+        const forgotten = yield* this.ports.store.lastForgotten(stream);
+        return forgotten === undefined || forgotten.sequence < deleted || !isBefore(forgotten.last, from);
+      }
+      if (!isWithoutRecords(last)) return !isBefore(last, from);
+    }
+    return false;
+  }
+
+  /** @returns undefined if the segment is no longer listed. */
+  private *lastOfDeleted(listed: Segment | undefined): Task<Dlsn | undefined> {
+    const last = listed && lastDlsnOf(listed);
+    if (listed === undefined || (last !== undefined && isBefore(last, this.from))) return last;
+    // Retention corrects the metadata before it deletes the ledger.
+    const segment =
+      (yield* withLastUserRecord(this.ports, this.stream, listed)) ??
+      (yield* this.listSegments()).find(({ ledgerId }) => ledgerId === listed.ledgerId);
+    return segment && lastDlsnOf(segment);
   }
 
   /** Opens the next segment, or waits if there is none yet. */
@@ -278,7 +296,11 @@ export class StreamReader {
     if (segment === undefined) {
       this.isPositioned = true;
       this.isFinished = !this.follow;
-      if (this.isWatching && !this.closed)
+      // The marker may have been deleted with its segment.
+      const last = all.at(-1);
+      this.isAtMarker =
+        this.follow && last?.truncation === "truncated" && last.completed?.lastTxid === endOfStreamTxid;
+      if (this.isWatching && !this.closed && !this.isAtMarker)
         yield* wait<void>((done) => this.sleep(() => done(undefined, undefined)));
       return undefined;
     }
@@ -453,13 +475,8 @@ export class StreamReader {
         // The bound is confirmed by now, unless the ledger was closed before it. Later records are not delivered.
         if (ledgerId === this.bound?.ledgerId)
           entryId = reader.isClosed ? Math.min(entryId, this.bound.entryId) : this.bound.entryId;
-        for (; entryId >= 0; entryId--) {
-          const entry = yield* wait<Entry>((done) => reader.read(entryId, done));
-          const slot = decodeRecords(entry.payload).findLastIndex(
-            ({ control, endOfStream }) => !control && !endOfStream,
-          );
-          if (slot >= 0) return { segment: sequence, entryId, slot };
-        }
+        const last = yield* lastUserRecord(reader, { last: entryId });
+        if (last !== undefined) return { segment: sequence, entryId: last.entryId, slot: last.slot };
       } finally {
         reader.close();
       }
@@ -474,6 +491,11 @@ export class StreamReader {
     this.abandoned?.close();
     this.wake?.();
   }
+}
+
+/** The deletion of a stream completes its last segment with entry -1, whatever it holds. */
+function isBefore(last: Dlsn, from: Dlsn): boolean {
+  return last.entryId >= 0 && compareDlsn(last, from) < 0;
 }
 
 function afterTruncated(all: readonly Segment[]): Dlsn {

@@ -5,6 +5,7 @@ import { isMetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
+import { withLastUserRecord } from "./last-record.ts";
 import type { AgeOf } from "./namespace-ages.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import { isCompletedName, isLegacyName, refuseLegacyNames, type Segment, sequenceOfName } from "./segment.ts";
@@ -170,6 +171,9 @@ export function* removeExpired(
     // Every later sweep finds it again.
     if (isNewest && (yield* ports.ledgers.metadataOf(segment.ledgerId)) === undefined) continue;
     try {
+      const exact = yield* withLastUserRecord(ports, stream, segment);
+      if (exact !== undefined && exact !== segment)
+        yield* store.replace(stream, { ...exact, truncation: "truncated" });
       yield* removeLedger(ports, stream, segment);
     } catch (error) {
       failure = asFault(error);

@@ -5,6 +5,7 @@ import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
 import { compareDlsn, type Dlsn } from "./dlsn.ts";
 import { recordsDeleted } from "./fault.ts";
+import { lastUserRecord } from "./last-record.ts";
 import { decodeRecords, type StreamRecord } from "./record.ts";
 import { oldestPosition, type Segment } from "./segment.ts";
 import { openLedger, type StreamPorts } from "./stream-ports.ts";
@@ -110,14 +111,11 @@ export function* lastRecordOf(ports: StreamPorts, all: readonly Segment[]): Task
   for (const { segment, first } of activeSegments(retained).toReversed()) {
     const reader = yield* openLedger(ports, segment.ledgerId, false);
     try {
-      for (let entryId = reader.lastAddConfirmed; entryId >= first.entryId; entryId--) {
-        const records = yield* recordsAt(reader, entryId);
-        const slot = records.findLastIndex(({ control, endOfStream }) => !control && !endOfStream);
-        const dlsn = { segment: segment.sequence, entryId, slot };
-        const record = records[slot];
-        if (record !== undefined && compareDlsn(dlsn, first) >= 0)
-          return { dlsn, txid: record.txid, payload: record.payload };
-      }
+      const last = yield* lastUserRecord(reader, { first: first.entryId });
+      if (last === undefined) continue;
+      const { record, entryId, slot } = last;
+      const dlsn = { segment: segment.sequence, entryId, slot };
+      if (compareDlsn(dlsn, first) >= 0) return { dlsn, txid: record.txid, payload: record.payload };
     } finally {
       reader.close();
     }

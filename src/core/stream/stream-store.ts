@@ -24,6 +24,7 @@ import {
   hidesMore,
   isCompletedName,
   isSegmentName,
+  isWithoutRecords,
   lastDlsnOf,
   type Segment,
   segmentName,
@@ -52,6 +53,24 @@ export interface StreamCounters {
   /** `createdIn` is the zxid that created the stream. Versions restart in a new stream of the same name. */
   readonly segments: { readonly last: number; readonly version: number; readonly createdIn: bigint };
   readonly txid: { readonly last: bigint; readonly version: number };
+}
+
+/** The latest segment that `forget` has deleted, and the last record up to its end. */
+interface Forgotten {
+  readonly sequence: number;
+  readonly last: Dlsn;
+}
+
+/** A DLSN, and the sequence number if later segments had only control records. */
+function forgottenOf(data: Uint8Array): Forgotten | undefined {
+  const [position = "", sequence] = decoder.decode(data).split(" ");
+  const last = dlsnOfText(position);
+  return last && { sequence: Number(sequence) || last.segment, last };
+}
+
+function forgottenText(last: Dlsn, before: Forgotten | undefined): string {
+  if (!isWithoutRecords(last) || before?.sequence !== last.segment - 1) return shortDlsnText(last);
+  return `${shortDlsnText(before.last)} ${last.segment}`;
 }
 
 /** Identifies one stream among all that have had its name. */
@@ -517,30 +536,29 @@ export class StreamStore {
     const base = this.pathOf(stream);
     const parent = `${base}/ledgers`;
     const name = segmentName(segment);
-    const last = lastDlsnOf(segment);
     yield* this.changeSegment(stream, segment, function* (commit) {
       const { stat } = yield* store.current<Znode>((done) => store.metadata.get(parent, done));
-      if ((yield* store.segment(stream, name))?.ledgerId !== segment.ledgerId) return;
+      const stored = yield* store.segment(stream, name);
+      if (stored?.ledgerId !== segment.ledgerId) return;
+      const last = lastDlsnOf(stored);
       const operations: MetadataOperation[] = [
         { type: "check", path: parent, version: stat.version },
         { type: "remove", path: `${parent}/${name}`, version: anyVersion },
       ];
       if (last !== undefined) {
         // DistributedLog ignores the data of this znode.
-        const { version } = (yield* store.retried<Znode>((done) => store.metadata.get(base, done))).stat;
-        operations.push({ type: "set", path: base, data: text(shortDlsnText(last)), version });
+        const { data, stat } = yield* store.retried<Znode>((done) => store.metadata.get(base, done));
+        const forgotten = forgottenText(last, forgottenOf(data));
+        operations.push({ type: "set", path: base, data: text(forgotten), version: stat.version });
       }
       yield* commit(operations);
     });
   }
 
-  /**
-   * The last record of the latest segment that `forget` has deleted. It proves that a reader that resumes there has
-   * missed nothing. Earlier releases and DistributedLog do not record it.
-   */
-  *lastForgotten(stream: string): Task<Dlsn | undefined> {
+  /** It proves that a reader has missed nothing. Earlier releases and DistributedLog do not record it. */
+  *lastForgotten(stream: string): Task<Forgotten | undefined> {
     const { data } = yield* this.current<Znode>((done) => this.metadata.get(this.pathOf(stream), done));
-    return dlsnOfText(decoder.decode(data));
+    return forgottenOf(data);
   }
 
   /** Repeats a conditional change until it succeeds, or the segment no longer exists. */

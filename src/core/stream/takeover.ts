@@ -5,8 +5,9 @@ import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
 import { isTrailer } from "./entry-trailer.ts";
 import { StreamFault } from "./fault.ts";
+import type { LastRecord } from "./last-record.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
-import { decodeRecords, type StreamRecord } from "./record.ts";
+import { decodeRecords } from "./record.ts";
 import { isCompletedName, refuseLegacyNames, type Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openForTakeover, type StreamPorts } from "./stream-ports.ts";
@@ -23,12 +24,6 @@ export interface StreamEnd extends StreamCounters {
   readonly records: number;
   readonly lastTxid: bigint;
   readonly isEnded: boolean;
-}
-
-interface LastRecord {
-  readonly record: StreamRecord;
-  readonly entryId: number;
-  readonly slot: number;
 }
 
 /** Fences an in-progress segment and returns its last record; undefined if it has none. */

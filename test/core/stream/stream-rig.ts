@@ -3,8 +3,15 @@ import { BookieNode } from "#core/ledger/bookie/bookie-node";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
 import { Ledgers } from "#core/ledger/client/ledgers";
 import { formatCluster } from "#core/ledger/metadata/cluster";
-import { defaultStreamConfig, type StreamConfig, type StreamPorts } from "#core/stream/stream-ports";
+import { encodeRecords } from "#core/stream/record";
+import {
+  createLedger,
+  defaultStreamConfig,
+  type StreamConfig,
+  type StreamPorts,
+} from "#core/stream/stream-ports";
 import { StreamStore } from "#core/stream/stream-store";
+import { endOfStreamTxid, takeOver } from "#core/stream/takeover";
 import { calmSettings } from "#sim/faults/settings";
 import { journal } from "#sim/models/ledger/bookies";
 import { SimEnsemble } from "#sim/models/metadata/ensemble";
@@ -120,6 +127,42 @@ export class StreamRig {
       { root },
     );
     return { clock, metadata, ledgers, process, store: new StreamStore(metadata, "/ns") };
+  }
+
+  /**
+   * Writes a segment as Apache's writer does, and leaves it open. Its ledger does not name the stream.
+   * @param entries a word for each entry, of `r` for a record, `c` for a control record and `e` for the end marker.
+   */
+  writeAsApache(ports: StreamPorts, stream: string, entries: string): bigint {
+    const end = this.run(takeOver(ports, stream, this.run(ports.store.read(stream))));
+    const ledgerId = this.ask<bigint>((done) => ports.ledgers.newId(done));
+    const ledger = this.run(createLedger(ports, smallSegments, { ledgerId, customMetadata: new Map() }));
+    const segment = {
+      ledgerId,
+      sequence: end.nextSequence,
+      firstTxid: 1n,
+      truncation: "active",
+      minActive: { entryId: 0, slot: 0 },
+      startRecords: -1,
+      region: 0,
+    };
+    this.run(ports.store.begin(stream, segment, end));
+    let [txid, position] = [1n, 0];
+    for (const entry of entries.split(" ")) {
+      const records = [...entry].map((kind) => {
+        if (kind === "e") txid = endOfStreamTxid;
+        if (kind === "r") position += 1;
+        return {
+          txid,
+          position,
+          payload: new Uint8Array(1),
+          control: kind === "c",
+          endOfStream: kind === "e",
+        };
+      });
+      this.ask((done) => ledger.append(encodeRecords(records), done));
+    }
+    return ledgerId;
   }
 
   pass(micros: number): void {

@@ -30,7 +30,10 @@ export function updateSegment(model: StreamModel, node: SegmentNode, isExpired: 
   const last = entries.at(-1) ?? [];
   const records = (model.segments[sequence]?.first ?? model.records.length) - first;
   const expected = [records, last.at(-1)?.txid, entries.length - 1, last.length - 1, first].join("/");
-  if (node.summary !== expected || node.firstTxid !== before.firstTxid)
+  // Retention may replace a control record or the marker with the last user record.
+  const { entryId = 0, slot = -1 } = (records > 0 && model.records[first + records - 1]?.dlsn) || {};
+  const corrected = node.truncation === 2 && [records, last.at(-1)?.txid, entryId, slot, first].join("/");
+  if ((node.summary !== expected && node.summary !== corrected) || node.firstTxid !== before.firstTxid)
     model.fail(
       "segments-are-right",
       `its metadata has ${node.summary} as records/last txid/last entry/last slot/earlier records; expected ${expected}`,
