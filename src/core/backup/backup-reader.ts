@@ -151,9 +151,14 @@ function* manifestNames({ disk, path }: BackupDirectory): Task<readonly string[]
   }
 }
 
-function readFile({ disk, path }: BackupDirectory, file: BackupFile, visit: RecordVisitor): Task<void> {
+export function readFile(
+  { disk, path }: BackupDirectory,
+  file: BackupFile,
+  visit: RecordVisitor,
+  extent?: "first block",
+): Task<void> {
   if (!backupFilePattern.test(file.name)) throw corruptBackup(file.name, "is not a valid name");
-  return readRecords(disk, `${path}/${filesName}/${file.name}`, file, visit);
+  return readRecords(disk, `${path}/${filesName}/${file.name}`, file, visit, extent);
 }
 
 function verifyFile(directory: BackupDirectory, file: BackupFile): Task<void> {

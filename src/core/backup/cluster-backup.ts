@@ -16,8 +16,9 @@ import { type BackupCluster, type ClusterItem, itemsInFlightMax } from "./cluste
 import { BackupFault } from "./fault.ts";
 import { type CopiedLedger, LedgerBackup } from "./ledger-backup.ts";
 import type { LedgerContents, Manifest, NamespaceRecord, Retention } from "./manifest.ts";
-import { findNamespaces } from "./namespace-search.ts";
+import { findNamespaces, isWithin, type NamespaceSearch } from "./namespace-search.ts";
 import { copyStream } from "./stream-backup.ts";
+import { UnclaimedLedgers } from "./unclaimed-ledgers.ts";
 
 export interface BackupScope {
   /** The namespaces that the user has named. The others are searched for. */
@@ -62,6 +63,9 @@ class ClusterBackup {
   private readonly acls: AclBackup;
   private readonly ledgers: LedgerBackup;
   private readonly copiedIds = new Set<string>();
+  /** The ledgers of the truncated segments of the copied streams. */
+  private readonly truncatedIds = new Set<bigint>();
+  private readonly unclaimed: UnclaimedLedgers;
   private readonly streamPaths = new Set<string>();
   /** By ledger id: the stream of each segment that the previous backup has, and this one has not met yet. */
   private readonly unlisted = new Map<bigint, string>();
@@ -75,6 +79,7 @@ class ClusterBackup {
     this.writer = writer;
     this.acls = new AclBackup(cluster.aclStores, writer);
     this.ledgers = new LedgerBackup(cluster, writer, this.acls);
+    this.unclaimed = new UnclaimedLedgers(cluster, writer.directory);
   }
 
   *run(): Task<LedgerContents> {
@@ -102,6 +107,7 @@ class ClusterBackup {
       yield* forEachInPool(names, itemsInFlightMax, (name) => this.addStream(streams, path, name));
     }
     yield* forEachInPool(ids, itemsInFlightMax, (id) => this.addOtherLedger(id));
+    yield* this.unclaimed.refuse(() => this.search(), excluded);
     yield* this.acls.addRoot(root);
     const incomplete = this.acls.summary.acls?.incomplete;
     if (incomplete && !allowIncomplete)
@@ -127,20 +133,33 @@ class ClusterBackup {
     };
   }
 
-  /** @throws BackupFault wrong-backup if a namespace that the user named for the previous backup has vanished. */
-  private *chooseNamespaces(): Task<readonly NamespaceRecord[]> {
-    const { namespaces: named, excluded = [], isOnCluster } = this.scope;
-    const { directory, previous } = this.writer;
-    const found = yield* findNamespaces(this.cluster.streamMetadata, () => directory.progress("copied", 0));
+  /** The namespaces of this cluster. Those that the user has named come first. */
+  private *search(): Task<NamespaceSearch> {
+    const { namespaces: named, isOnCluster } = this.scope;
+    const onStep = (): void => this.writer.directory.progress("copied", 0);
+    const { found, hidden } = yield* findNamespaces(this.cluster.streamMetadata, onStep);
     const others = found
       .filter(({ path, binding }) => isOnCluster(binding) && !named.some((one) => one.path === path))
       .map((one) => ({ ...one, isDiscovered: true }));
-    const all = [...named, ...others].filter(({ path }) => !excluded.includes(path));
+    return { found: [...named, ...others], hidden };
+  }
+
+  /** @throws BackupFault if a namespace of the previous backup is hidden, or was named for it and has vanished. */
+  private *chooseNamespaces(): Task<readonly NamespaceRecord[]> {
+    const { excluded = [] } = this.scope;
+    const { previous } = this.writer;
+    const { found, hidden } = yield* this.search();
+    const all = found.filter(({ path }) => !excluded.includes(path));
     const before = previous?.manifest.contents;
     for (const { path, createdAtMs, isDiscovered } of before?.kind === "ledgers" ? before.namespaces : []) {
       const isKept = all.some((one) => one.path === path && one.createdAtMs === createdAtMs);
-      if (!isKept && !isDiscovered && !excluded.includes(path))
-        throw refusal(`the streams of ${path}, which was not found, or was created again`);
+      if (isKept || excluded.includes(path)) continue;
+      if (hidden.some((one) => isWithin(path, one)))
+        throw new BackupFault(
+          "not-whole",
+          `an ACL now hides namespace ${path}, which the previous generation has. Back up with a --login that may read it, or specify --exclude-namespace with its path`,
+        );
+      if (!isDiscovered) throw refusal(`the streams of ${path}, which was not found, or was created again`);
     }
     return all;
   }
@@ -173,7 +192,10 @@ class ClusterBackup {
     if (copied === undefined) return;
     const { ledgers, ...stream } = copied;
     for (const ledger of ledgers) yield* this.addLedger(ledger);
-    for (const segment of stream.segments) this.unlisted.delete(decodeSegment(segment).ledgerId);
+    for (const { ledgerId, truncation } of stream.segments.map(decodeSegment)) {
+      this.unlisted.delete(ledgerId);
+      if (truncation === "truncated") this.truncatedIds.add(ledgerId);
+    }
     yield* this.acls.addSegments(store.pathOf(name), stream.segments);
     this.streams += 1;
     yield* this.writer.add({ type: "stream", namespace, name, ...stream, files: [] });
@@ -181,6 +203,7 @@ class ClusterBackup {
 
   private *addOtherLedger(id: bigint): Task<void> {
     if (this.copiedIds.has(String(id))) return;
+    let namesStream = false;
     const copied = yield* this.ledgers.copy(id, (metadata) => {
       // A segment is deleted after its ledger, so the stream's metadata has lost this one.
       if (this.unlisted.has(id))
@@ -188,6 +211,7 @@ class ClusterBackup {
           `ledger ${id}, which still exists although stream ${this.unlisted.get(id)} no longer lists it`,
         );
       const stream = streamOfLedger(metadata);
+      namesStream = stream !== undefined;
       if (stream === undefined) return true;
       // The other ledgers of a copied stream are truncated or unused.
       if (this.streamPaths.has(stream)) return false;
@@ -199,7 +223,9 @@ class ClusterBackup {
         `ledger ${id} belongs to stream ${JSON.stringify(stream.slice(0, stream.lastIndexOf("/")))}, whose namespace is on other metadata servers, cannot be read, or was deleted. Back up with a --login that may read it, or specify --exclude-namespace with its path`,
       );
     });
-    if (copied !== undefined) yield* this.addLedger(copied);
+    if (copied === undefined) return;
+    if (!namesStream && !this.truncatedIds.has(id)) yield* this.unclaimed.examine(copied.item);
+    yield* this.addLedger(copied);
   }
 
   private *addLedger({ item, entries }: CopiedLedger): Task<void> {

@@ -11,13 +11,25 @@ const visitsInFlightMax = 64;
 /** The children by which the root of a bookie cluster is recognized. */
 const ledgerRootNames = ["LAYOUT", "INSTANCEID"];
 
+/** Both lists are sorted by path. */
+export interface NamespaceSearch {
+  readonly found: readonly NamespaceRecord[];
+  /** The znodes that an ACL hides from this client. Each may be a namespace, or have some below it. */
+  readonly hidden: readonly string[];
+}
+
+export function isWithin(path: string, ancestor: string): boolean {
+  return path === ancestor || path.startsWith(ancestor === "/" ? "/" : `${ancestor}/`);
+}
+
 /**
- * Every namespace that this client can read, sorted by path. No znode lists them, and the ledgers of Apache's writers
- * do not name their stream, so this walks the tree. It skips ledgers, and the metadata of each stream.
+ * No znode lists the namespaces, and the ledgers of Apache's writers do not name their stream, so this walks the tree.
+ * It skips ledgers, and the metadata of each stream.
  * @param onStep may throw, to interrupt the search.
  */
-export function* findNamespaces(metadata: Metadata, onStep: () => void): Task<readonly NamespaceRecord[]> {
+export function* findNamespaces(metadata: Metadata, onStep: () => void): Task<NamespaceSearch> {
   const found: NamespaceRecord[] = [];
+  const hidden: string[] = [];
   const pending = ["/"];
   function* visit(path: string): Task<void> {
     const { data, stat } = yield* retried<Znode>(metadata, (done) => metadata.get(path, done));
@@ -36,10 +48,11 @@ export function* findNamespaces(metadata: Metadata, onStep: () => void): Task<re
       try {
         yield* visit(path);
       } catch (error) {
-        if (!isMetadataFault(error, "no-node") && !isMetadataFault(error, "not-authorised")) throw error;
+        if (isMetadataFault(error, "not-authorised")) hidden.push(path);
+        else if (!isMetadataFault(error, "no-node")) throw error;
       }
     });
-  return found.sort((a, b) => (a.path < b.path ? -1 : 1));
+  return { found: found.sort((a, b) => (a.path < b.path ? -1 : 1)), hidden: hidden.sort() };
 }
 
 /** @returns undefined for any other data. */

@@ -75,6 +75,7 @@ export function* readRecords(
   path: string,
   expected: BackupFile,
   visit: RecordVisitor,
+  extent?: "first block",
 ): Task<void> {
   let file: DiskFile;
   try {
@@ -94,6 +95,7 @@ export function* readRecords(
       if (block.length !== length || checksum !== getU32(header, 4))
         throw corruptBackup(path, `fails its checksum at offset ${at}`);
       yield* visit(splitBlock(block));
+      if (extent === "first block") return;
       at += blockHeaderBytes + length;
     }
     if (checksum !== expected.checksum) throw corruptBackup(path, "belongs to another backup");

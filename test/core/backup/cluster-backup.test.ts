@@ -13,8 +13,9 @@ import { LedgerFault } from "#core/ledger/fault";
 import { RestoreRecords } from "#core/ledger/metadata/restore";
 import { createNamespace } from "#core/stream/binding";
 import { firstDlsn } from "#core/stream/dlsn";
+import { createLedger } from "#core/stream/stream-ports";
 import { StreamReader } from "#core/stream/stream-reader";
-import { deleteStream, removeSegment } from "#core/stream/stream-removal";
+import { deleteStream, removeSegment, truncateStream } from "#core/stream/stream-removal";
 import { StreamStore } from "#core/stream/stream-store";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { binding } from "#sim/models/system/backup/backup-operator";
@@ -82,6 +83,26 @@ class BackedUp {
   bind(path: string, bkLedgersPath = "/ledgers") {
     this.rig.run(createNamespace(this.ports.metadata, path, { ...binding, bkLedgersPath }));
     this.rig.run(new StreamStore(this.ports.metadata, path).create("orders"));
+  }
+
+  /** A namespace that only Apache's writers use. @returns its ports. */
+  apacheNamespace(path: string, entries = "r c") {
+    this.bind(path);
+    const ports = { ...this.writerPorts, store: new StreamStore(this.writerPorts.metadata, path) };
+    if (entries !== "") this.rig.writeAsApache(ports, "orders", entries);
+    return ports;
+  }
+
+  /** The backup finds nothing at or below this znode. */
+  conceal(root: string, code: "not-authorised" | "no-node") {
+    const { metadata, clock } = this.ports;
+    for (const method of ["get", "children"]) {
+      const call = metadata[method].bind(metadata);
+      metadata[method] = (path, done, watch) =>
+        `${path}/`.startsWith(`${root}/`)
+          ? clock.soon(() => done(new MetadataFault(code, path)))
+          : call(path, done, watch);
+    }
   }
 
   restore(backup = this.open()) {
@@ -155,6 +176,76 @@ describe("the backup of streams", () => {
     expect(one.backUp().copiedBytes).to.equal(0);
     expect(() => one.backUp([])).to.throw("would lose the streams of /ns");
     expect(one.backUp([], { excluded: ["/ns"] }).contents).to.include({ streams: 0, ledgers: 1 });
+  });
+
+  describe("with a namespace that only Apache's writers use", () => {
+    for (const [where, code] of [
+      ["hidden by an ACL", "not-authorised"],
+      ["on other metadata servers", "no-node"],
+    ] as const)
+      it(`fails if it is ${where}, unless it is excluded`, () => {
+        const one = new BackedUp();
+        one.apacheNamespace("/apps/billing");
+        one.apacheNamespace("/audit");
+        one.conceal("/apps", code);
+        for (const excluded of [[], ["/audit"]])
+          expect(() => one.backUp(undefined, { excluded })).to.throw(/ledger \d+ .*--exclude-namespace/);
+        const { contents } = one.backUp(undefined, { excluded: ["/apps/billing"] });
+        expect(contents).to.include({ streams: 2, ledgers: 2 });
+        // Its files are now reused.
+        expect(() => one.backUp()).to.throw("--exclude-namespace");
+      });
+
+    it("needs the name of every hidden znode that may hold it", () => {
+      const one = new BackedUp();
+      for (const path of ["/a", "/b"]) one.apacheNamespace(path);
+      for (const path of ["/a", "/b"]) one.conceal(path, "not-authorised");
+      expect(() => one.backUp(undefined, { excluded: ["/a"] })).to.throw('ACLs hide "/b".');
+      expect(one.backUp(undefined, { excluded: ["/a", "/b"] }).contents.ledgers).to.equal(2);
+    });
+
+    it("fails if the previous generation had it and an ACL now hides it, even without ledgers", () => {
+      const one = new BackedUp();
+      one.apacheNamespace("/apps/billing", "");
+      one.backUp();
+      one.conceal("/apps", "not-authorised");
+      expect(() => one.backUp()).to.throw(/\/apps\/billing.*--exclude-namespace/);
+      expect(one.backUp(undefined, { excluded: ["/apps/billing"] }).contents.streams).to.equal(1);
+    });
+
+    it("succeeds beside hidden znodes, plain ledgers, truncated segments and an excluded namespace", () => {
+      const one = new BackedUp();
+      const { rig, writerPorts } = one;
+      const ports = one.apacheNamespace("/apps/billing");
+      rig.writeAsApache(ports, "orders", "r");
+      rig.run(truncateStream(ports, "orders", { ...firstDlsn, segment: 2 }));
+      one.apacheNamespace("/audit");
+      one.apacheNamespace("/private", "");
+      one.conceal("/private", "not-authorised");
+      const ledgerId = rig.ask((done) => writerPorts.ledgers.newId(done));
+      const plain = rig.run(
+        createLedger(writerPorts, smallSegments, { ledgerId, customMetadata: new Map() }),
+      );
+      rig.ask((done) => plain.append(new Uint8Array(40).fill(1), done));
+      expect(one.backUp(undefined, { excluded: ["/audit"] }).contents).to.include({ streams: 2, ledgers: 4 });
+    });
+
+    it("succeeds if a writer starts a segment between the reading of its stream and of its ledger", () => {
+      const one = new BackedUp();
+      one.apacheNamespace("/apps/billing");
+      const { metadata } = one.ports;
+      const children = metadata.children.bind(metadata);
+      let listings = 0;
+      metadata.children = (path, done, watch) =>
+        children(
+          path,
+          (error, names) =>
+            done(error, path.endsWith("orders/<default>/ledgers") && listings++ === 0 ? [] : names),
+          watch,
+        );
+      expect(one.backUp().contents.ledgers).to.equal(1);
+      expect(listings).to.equal(2);
+    });
   });
 
   it("includes every namespace of the cluster, also nested ones and those without ledgers", () => {
