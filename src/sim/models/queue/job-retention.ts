@@ -19,6 +19,8 @@ import { plainBrokers, QueueProcess } from "./queue-process.ts";
 
 const retentionTime: Micros = 1_500 * millisecond;
 const queues = 2;
+/** Without faults, this many empty pops must make a group known to the brokers. */
+const calmPollsMax = 3;
 
 /** A topic, what its clients have observed, and a worker for each of its groups. */
 interface Workload {
@@ -30,6 +32,7 @@ interface Workload {
 /**
  * Brokers with the default rule of retention, and a short retention time. The groups of `orders` stop for several such
  * periods, and leave dead letters. `reports` has no group until the end. `clicks` is busy, and is consumed at once.
+ * One group of `invoices` only polls the empty topic, and returns at the end.
  */
 class JobRetention extends BrokerGroups {
   readonly restWithin: Micros = 120 * second;
@@ -37,6 +40,7 @@ class JobRetention extends BrokerGroups {
   private readonly orders: Workload;
   private readonly reports: Workload;
   private readonly clicks: Workload;
+  private readonly invoices: Workload;
   private idPrefixes = 0;
   /** What the final checks are waiting for. Undefined once they have passed. */
   private finalStep: string | undefined = "the topics are created";
@@ -47,10 +51,11 @@ class JobRetention extends BrokerGroups {
     this.orders = this.workloadOf("orders", ["billing", "shipping"]);
     this.reports = this.workloadOf("reports", ["archive"]);
     this.clicks = this.workloadOf("clicks", ["counters"]);
+    this.invoices = this.workloadOf("invoices", ["mailer", "audit"]);
   }
 
   private get workloads(): readonly Workload[] {
-    return [this.orders, this.reports, this.clicks];
+    return [this.orders, this.reports, this.clicks, this.invoices];
   }
 
   override get acked(): number {
@@ -91,13 +96,27 @@ class JobRetention extends BrokerGroups {
   private *operate(operator: QueueProcess): Task<void> {
     for (const workload of this.workloads) {
       yield* new TopicCreation(operator.context, { name: workload.topic, queues }).run(() => false);
-      this.fork((process) => this.produce(process, workload));
+      if (workload !== this.invoices) this.fork((process) => this.produce(process, workload));
     }
     for (const worker of this.clicks.workers.values()) worker.start();
     for (const [group, worker] of this.orders.workers)
       this.fork((process) => this.interrupt(process, group, worker));
+    yield* this.pollEmptyTopic(operator, this.invoices.topic, "audit");
+    this.invoices.workers.get("mailer")?.start();
+    yield* this.produce(operator, this.invoices);
     yield* this.until(operator, "the faults end", () => this.clients.isFinished);
     yield* this.checkFinally(operator);
+  }
+
+  /** Returns once the brokers owe the group every later job. A fault can lose the effect of an empty pop. */
+  private *pollEmptyTopic(operator: QueueProcess, topic: string, group: string): Task<void> {
+    this.finalStep = `${group} polls ${topic}`;
+    const pop = { consumerGroup: group, maxMsgNums: "1", invisibleTime: "1000", pollTime: "300" };
+    for (let calmPolls = 0; calmPolls < calmPollsMax;) {
+      if (this.clients.isFinished) calmPolls += 1;
+      yield* this.ask(operator, topic, requests.popMessage, pop, responseCodes.pullNotFound);
+      if ((yield* this.countsOf(operator, topic)).some((row) => row.group === group)) return;
+    }
   }
 
   private hasStarted({ history }: Workload, group: string): boolean {
@@ -108,10 +127,10 @@ class JobRetention extends BrokerGroups {
     const { topic, history, workers } = workload;
     const producer = new Producer(context, () => (++this.idPrefixes).toString(16).padStart(20, "0"));
     const isBusy = workload === this.clicks;
-    while (!this.clients.isFinished) {
+    do {
       // The brokers cannot wait for a second group that they have not seen yet.
       const isOwed =
-        workers.size === 1 || [...workers.keys()].every((group) => this.hasStarted(workload, group));
+        workload !== this.orders || [...workers.keys()].every((group) => this.hasStarted(workload, group));
       const data = new Uint8Array(isBusy ? 2_000 : dice.pick([0, 10, 300])).fill(dice.below(256));
       const key = isBusy || dice.oneIn(2) ? undefined : `key-${dice.below(3)}`;
       const job = history.add({ data, key }, workload === this.orders && dice.oneIn(8));
@@ -126,7 +145,7 @@ class JobRetention extends BrokerGroups {
         done(error, "");
       }
       yield* pause(context.clock, dice.below((isBusy ? 100 : 300) * millisecond));
-    }
+    } while (!this.clients.isFinished);
   }
 
   /** Runs a group's worker now and then. The last outage lasts until the final checks. */
@@ -155,19 +174,24 @@ class JobRetention extends BrokerGroups {
     topic: string,
     code: number,
     more: Fields = {},
+    expectedCode: number = responseCodes.success,
   ): Task<RemotingCommand> {
     const leaders = new TopicLeaders(context, topic);
     for (;;) {
       const response = yield* leaders.call(groupName, { code, fields: { topic, ...more } }, () => false);
-      if (response?.code !== responseCodes.success) continue;
+      if (response?.code !== expectedCode) continue;
       leaders.close();
       return response;
     }
   }
 
+  private *countsOf(operator: QueueProcess, topic: string): Task<GroupCounts["counts"]> {
+    return parse<GroupCounts>((yield* this.ask(operator, topic, requests.getGroupCounts)).body).counts;
+  }
+
   /** Whether the brokers report that every group has nothing left to do. */
   private *isDrained(operator: QueueProcess, { topic, workers }: Workload): Task<boolean> {
-    const { counts } = parse<GroupCounts>((yield* this.ask(operator, topic, requests.getGroupCounts)).body);
+    const counts = yield* this.countsOf(operator, topic);
     const isEmpty = yield* this.isEmpty(operator, topic);
     return [...workers.keys()].every((name) => {
       const row = counts.find(({ group }) => group === name);
@@ -190,6 +214,7 @@ class JobRetention extends BrokerGroups {
     const isSent = (): boolean =>
       this.workloads.every(({ history }) => history.jobs.every(({ outcome }) => outcome !== "pending"));
     yield* this.until(operator, "the last sends end", isSent);
+    yield* pause(context.clock, 2 * retentionTime);
     // Nothing more is sent, and the waiting jobs must not keep these in the log.
     yield* this.until(operator, "the finished jobs of clicks expire", () =>
       this.isEmpty(operator, this.clicks.topic),
