@@ -13,7 +13,7 @@ export const hasBackups = (release: string): boolean =>
 export const hasEvents = (release: string): boolean =>
   releases.indexOf(release) > releases.indexOf("5d4b7386");
 
-export const fixtureFileOf = (release: string, part: "directories" | "backups"): string =>
+export const fixtureFileOf = (release: string, part: "directories" | "backups" | "clusters"): string =>
   path.join(projectRoot, `test/golden/released-${release}/${part}.json.gz`);
 
 const groups = ["metadata", "broker", "program", "log", "events"] as const;

@@ -1,7 +1,9 @@
 /**
- * Writes the fixtures of `released-data.test.ts` with the servers and libraries of a released, built checkout:
+ * Writes the fixtures of the tests in this folder with the servers and libraries of a released, built checkout:
  *
- *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT RELEASE
+ *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT RELEASE [clusters]
+ *
+ * With `clusters`, it writes only those.
  */
 
 import assert from "node:assert";
@@ -33,12 +35,17 @@ import {
   nodeFlags,
   ports,
 } from "./fixture.ts";
+import { writeClusters } from "./write-clusters.ts";
 
 const release = process.argv[3];
-if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE");
+if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE [clusters]");
 const checkout = path.resolve(process.argv[2]);
 const released = (file: string) => import(pathToFileURL(path.join(checkout, "dist/prod", file)).href);
-const { EventClient, LedgerClient, LogClient, StreamClient } = await released("index.js");
+const library = await released("index.js");
+await writeClusters(checkout, release, library);
+if (process.argv[4] === "clusters") process.exit();
+
+const { EventClient, LedgerClient, LogClient, StreamClient } = library;
 const { EventStore, loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
 const processes = new Processes(root, checkout);
@@ -258,7 +265,6 @@ try {
   await writeMessages();
   await writeProgram();
   if (hasEvents(release)) await writeEvents();
-  fs.mkdirSync(path.dirname(fixtureFileOf(release, "directories")), { recursive: true });
   if (hasBackups(release)) {
     await writeLog();
     fs.writeFileSync(fixtureFileOf(release, "backups"), pack(root, ["backups"]));

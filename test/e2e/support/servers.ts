@@ -39,13 +39,13 @@ export async function singleServers(processes: Processes, ports: Ports = {}, mor
       options("proxy", [...quorums, "logSegmentRetentionHours=0"]),
     ),
     format: () => formatStreamCluster(processes, zkServers),
-    askBroker: askBroker.bind(undefined, broker.port),
+    askBroker: askBroker.bind(undefined, [broker]),
   };
 }
 
-/** Sends a request to the broker, and repeats it until the broker leads. @throws Error when it is refused. */
-async function askBroker(
-  port: number,
+/** Sends a request to each broker in turn, until one leads. @throws Error when it is refused. */
+export async function askBroker(
+  brokers: readonly Server[],
   client: RemotingClient,
   code: number,
   fields: Record<string, string | number>,
@@ -53,7 +53,8 @@ async function askBroker(
 ): Promise<RemotingCommand> {
   const texts = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]));
   for (let tries = 0; ; tries++) {
-    const answer = await client.send(`127.0.0.1:${port}`, code, texts, Buffer.from(body), 20_000);
+    const { address } = brokers[tries % brokers.length];
+    const answer = await client.send(address, code, texts, Buffer.from(body), 20_000);
     if (answer.code === 0) return answer;
     if (answer.code !== 14 || tries > 300)
       throw new Error(`request ${code}: ${answer.code} ${answer.remark}`);

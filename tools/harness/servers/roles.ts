@@ -11,11 +11,13 @@ export interface RoleOptions {
   readonly settings?: readonly string[] | undefined;
   /** Also open the HTTP port, which log nodes, bookies and write proxies always have. Metrics cost CPU time. */
   readonly isMonitored?: boolean;
-  /** For a single server on existing data: its directory and its port. By default both are new. */
+  /** For a single server on existing data: its directory. By default it is new. */
   readonly name?: string;
+  /** For servers on existing data: the first one's port. The others follow at intervals of `portStep`. */
   readonly port?: number | undefined;
 }
 
+const portStep = 3;
 export const ledgersRoot = "/ledgers";
 
 export const peerList = (ports: readonly number[]): string =>
@@ -55,7 +57,12 @@ export async function metadataServers(
     members.push(`server.${id}=127.0.0.1:${(await freePorts(2)).join(":")}`);
   const servers: Server[] = [];
   for (let id = 1; id <= size; id++) {
-    const { plan, config, withHttp } = await allocate(processes, "metadata", { name: `${id}`, ...options });
+    const port = options.port && options.port + portStep * (id - 1);
+    const { plan, config, withHttp } = await allocate(processes, "metadata", {
+      name: `${id}`,
+      ...options,
+      port,
+    });
     fs.mkdirSync(plan.data, { recursive: true });
     if (options.name === undefined) fs.writeFileSync(path.join(plan.data, "myid"), `${id}\n`);
     const lines = [`dataDir=${plan.data}`, `clientPort=${plan.port}`, ...withHttp, ...members];
@@ -120,7 +127,7 @@ export async function brokers(
   const servers: Server[] = [];
   for (const n of peerPorts.keys()) {
     // Clients with the VIP channel connect to listenPort - 2, so nothing else may listen there.
-    const port = options.port ?? (await freePortRange(3)) + 2;
+    const port = options.port === undefined ? (await freePortRange(3)) + 2 : options.port + portStep * n;
     const { plan, config, withHttp } = await allocate(processes, "broker", { ...options, port });
     const lines = [
       ...[`listenPort=${port}`, `namesrvAddr=${nameServers}`, `storePathRootDir=${plan.data}`],
