@@ -14,7 +14,6 @@ import { brokerRelocation } from "./broker-relocation.ts";
 import { brokerReplaceDisks } from "./broker-replace-disks.ts";
 import { brokerRestart } from "./broker-restart.ts";
 import { brokerRetention } from "./broker-retention.ts";
-import { brokerUpgrade } from "./broker-upgrade.ts";
 import { checkpoint } from "./checkpoint.ts";
 import { clock } from "./clock.ts";
 import { corruptSnapshot } from "./corrupt-snapshot.ts";
@@ -137,7 +136,6 @@ export const scenarios: readonly Scenario[] = [
   jobQueue,
   jobRetention,
   brokerProxy,
-  brokerUpgrade,
   brokerBacklog,
   ledgerFailover,
   ledgerReadonly,

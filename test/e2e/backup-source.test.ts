@@ -185,18 +185,4 @@ describe("e2e: backups to a mount without sockets, whose renames replace no file
       generation: 2,
     });
   });
-
-  it("respects a lock of version 0.4 until nothing has been written for an hour", async () => {
-    jsonOf(await backUp({}, "old"));
-    const marker = `${share}/old/quorumlog-0000000000000000.lock`;
-    fs.mkdirSync(marker);
-    fs.writeFileSync(`${marker}/0123456789@gone`, "");
-    expect((await backUp({}, "old")).stderr).to.contain("in use by a process on gone");
-    expect((await on({}, "backup", "--verify", `${share}/old`)).code).to.equal(0);
-    const past = Date.now() / 1_000 - 4_000;
-    const files = fs.readdirSync(`${share}/old/files`).map((name) => `${share}/old/files/${name}`);
-    for (const file of [marker, ...files]) fs.utimesSync(file, past, past);
-    expect(jsonOf(await backUp({}, "old"))).to.include({ generation: 2 });
-    expect(fs.readdirSync(`${share}/old`).filter((name) => name.includes("lock"))).to.deep.equal([]);
-  });
 });

@@ -60,19 +60,6 @@ describe("real processes", function () {
     expect(text((await (await client.open(ledger.ledgerId)).get(0)).data)).to.equal("entry");
   });
 
-  it("a bookie that is held to 0.2 refuses an entry which that version cannot read @slow", async () => {
-    const appendLarge = async (hold: string) => {
-      await servers.bookie.stop();
-      servers.bookie.environment["QUORUMLOG_COMPATIBLE_WITH"] = hold;
-      await servers.bookie.start();
-      await using client = new LedgerClient({ zkServers: servers.zkServers });
-      const ledger = await client.create({ ensembleSize: 1 });
-      await ledger.append("small");
-      return await ledger.append(new Uint8Array(4_500_000)).catch((error) => error.code);
-    };
-    expect([await appendLarge("0.2"), await appendLarge("0.3")]).to.deep.equal(["not-enough-bookies", 1]);
-  });
-
   it("a stream continues after its write proxy restarts", async () => {
     const client = new StreamClient({ namespace: servers.namespace });
     cleanups.push(() => client.close());

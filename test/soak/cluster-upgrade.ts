@@ -1,4 +1,4 @@
-import { type Release, releaseFormats } from "#core/base/releases";
+import { previousRelease } from "#core/base/releases";
 import { keptBacklogFormatVersion } from "#core/storage/format/format";
 import { type OtherBuild, otherBuild } from "#harness/other-build";
 import { retry } from "#harness/processes";
@@ -9,7 +9,6 @@ import type { Server } from "#harness/servers/server";
 import type { Overview } from "#operate/inspect/diagnose/overview";
 import { fullVersion } from "#prod/platform/process/commit";
 import { exitCodes } from "#prod/platform/process/exit-codes";
-import { UsageError } from "#prod/platform/process/usage-error";
 import { holdVariable } from "#prod/runtime/config/service-keys";
 import { writeInBulk } from "./nodes/bulk-writes.ts";
 import { burstWithClients } from "./nodes/client-burst.ts";
@@ -20,32 +19,23 @@ import { type Stack, serviceOfRole, stacks, startStack } from "./nodes/whole-clu
 import { type Soak, type SoakContext, selectByName } from "./support/soak.ts";
 
 /** `shownAs` is the version that `quorumlog status` reports for its servers. */
-const releases: readonly OldVersion[] = [
-  { version: "0.2", commit: "54a7d8e", shownAs: "0.2" },
-  { version: "0.3", commit: "5c70247", shownAs: "0.3" },
-  { version: "0.4", commit: "5d4b7386", shownAs: "0.4.0+5d4b738" },
-  { version: "0.5", commit: "49744951", shownAs: "0.5.0+4974495" },
-];
-const versions = releases.map(({ version }) => version).join(", ");
+const release = { version: previousRelease.name, commit: "49744951", shownAs: "0.5.0+4974495" };
 const sections: readonly Section[] = ["Upgrade", "Roll back", "Upgrade", "Finalize"];
 const storingRoles: readonly string[] = ["log", "metadata", "bookie", "broker"];
 const waitMsMax = 120_000;
 
 export const soak: Soak = {
   summary:
-    "Under load, runs the commands of docs/UPGRADING.md on a cluster of an earlier release: upgrade, roll back, upgrade and finalize. No acknowledged write is lost.",
-  usage: "--from VERSION [--build DIR] [--only NAME] [--dir DIR]",
+    "Under load, runs the commands of docs/UPGRADING.md on a cluster of the previous release: upgrade, roll back, upgrade and finalize. No acknowledged write is lost.",
+  usage: "[--build DIR] [--only NAME] [--dir DIR]",
   optionHelp: [
-    `--from VERSION     one of ${versions}`,
-    "--build DIR        a built checkout of that version (it is built from the history)",
+    "--build DIR        a built checkout of that release (it is built from the history)",
     "--only NAME        log, streams or brokers (all, one after another; the log with --short)",
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
   async run(context) {
     const { values, short } = context;
-    const from = String(values["from"]);
-    const release = releases.find(({ version }) => version === from);
-    if (release === undefined) throw new UsageError(`--from must be one of ${versions}`);
+    const from = release.version;
     const chosen = selectByName({ only: values["only"] ?? (short ? "log" : undefined) }, "only", stacks);
     const outcome: Outcome = { rows: [], problems: [] };
     await withProcesses(context, "release", async ({ directory }) => {
@@ -63,7 +53,7 @@ export const soak: Soak = {
       figures: { from, services: outcome.rows },
       failures: outcome.problems.map((what) => ({
         what,
-        replay: `npm run soak -- cluster-upgrade --from ${from}`,
+        replay: "npm run soak -- cluster-upgrade",
       })),
     };
   },
@@ -74,13 +64,7 @@ interface Outcome {
   readonly problems: string[];
 }
 
-interface OldVersion {
-  readonly version: Release;
-  readonly commit: string;
-  readonly shownAs: string;
-}
-
-type OldRelease = OtherBuild & OldVersion;
+type OldRelease = OtherBuild & typeof release;
 
 class ClusterUpgrade {
   private readonly processes: Processes;
@@ -115,7 +99,7 @@ class ClusterUpgrade {
       for (const load of this.loads) await this.awaitWrite([load], `${load.service} after "${section}"`);
       // The old release must then start from files that this one has written.
       if (at === 0) await writeInBulk(processes, stack);
-      if (at === 0 && stack === "streams" && old.version === releases.at(-1)?.version) await this.burst();
+      if (at === 0 && stack === "streams") await this.burst();
     }
     for (const load of this.loads) {
       const lost = await load.lost();
@@ -123,8 +107,7 @@ class ClusterUpgrade {
       if (lost.length > 0)
         outcome.problems.push(`${load.service} lost ${lost.length} writes, such as number ${lost[0]}`);
     }
-    if (stack === "brokers" && releaseFormats[old.version] < keptBacklogFormatVersion)
-      await this.checkNoReturn();
+    if (stack === "brokers") await this.checkNoReturn();
   }
 
   private async burst(): Promise<void> {

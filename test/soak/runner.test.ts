@@ -199,7 +199,7 @@ describe("npm run soak @slow", () => {
       const { code, stdout, stderr } = run(...args);
       expect([code, stdout]).to.deep.equal([64, ""]);
       expect(stderr)
-        .to.contain("bit-flips, bookies, broker-backlog, broker-kills, broker-upgrade, cluster-upgrade")
+        .to.contain("bit-flips, bookies, broker-backlog, broker-kills, cluster-upgrade")
         .and.to.contain("fuzz");
     }
   });

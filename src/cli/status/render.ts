@@ -78,17 +78,14 @@ export function overviewText({ health, services, problems }: Overview, colours: 
   return [...lines, `${colours.bold(word)}: ${ready}`].join("\n");
 }
 
-export function verdictText({ safe, servers, reasons, assumptions }: Verdict, colours: Colours): string {
+export function verdictText({ safe, servers, reasons }: Verdict, colours: Colours): string {
   const what = escapeControls(
     listed(
       servers.map(({ description }) => description),
       Number.POSITIVE_INFINITY,
     ),
   );
-  const assumed = assumptions.map(
-    (text) => `\n  Assuming that ${escapeControls(text)}: version 0.2 does not report that.`,
-  );
-  if (safe) return `${colours.green("Safe to stop")} ${what}.${assumed.join("")}`;
+  if (safe) return `${colours.green("Safe to stop")} ${what}.`;
   const heading = `${colours.red("Not safe to stop")}${what === "" ? "" : ` ${what}`}:`;
   return [heading, ...reasons.map((reason) => `  ${escapeControls(reason)}`)].join("\n");
 }

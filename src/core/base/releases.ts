@@ -1,11 +1,13 @@
-/** The releases that a server can stay compatible with during an upgrade, so that it can be rolled back. */
-export type Release = "0.1" | "0.2" | "0.3" | "0.4" | "0.5";
+/**
+ * The only earlier release whose servers may run beside this build's, and the highest directory format of a Raft group
+ * that it reads. The data of every release can be opened.
+ */
+export const previousRelease = { name: "0.5", format: 7 } as const;
 
-/** The highest directory format of a Raft group that each release reads. */
-export const releaseFormats: { readonly [release in Release]: number } = {
-  "0.1": 1,
-  "0.2": 2,
-  "0.3": 4,
-  "0.4": 5,
-  "0.5": 7,
-};
+/** The value of `compatibleWith`. */
+export type Release = typeof previousRelease.name;
+
+/** For an operator who has started a rolling upgrade from an earlier release. */
+export const upgradeAdvice: string =
+  `A rolling upgrade needs a finalized cluster of version ${previousRelease.name}. ` +
+  "Go back to the old version, or stop all servers of the cluster, upgrade them and start them again. See docs/UPGRADING.md.";

@@ -78,10 +78,10 @@ export class BrokerDrain implements Drainable {
   }
 
   private canForward(): boolean {
-    const { self, clock, group, broker } = this.options;
+    const { self, clock, group } = this.options;
     const leader = group()?.leader ?? "";
     if (leader !== "" && leader !== self) this.leaderSeenAt = clock.monotonic();
-    return clock.monotonic() < this.leaderSeenAt + leaderlessMax && !broker.forwarder.isRejected;
+    return clock.monotonic() < this.leaderSeenAt + leaderlessMax;
   }
 
   isNeeded(): boolean {

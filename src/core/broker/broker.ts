@@ -39,7 +39,7 @@ import { ProducerActivity } from "./forward/producer-activity.ts";
 import { ForwardReceiver } from "./forward/receiver.ts";
 import { MessageIndex } from "./index/message-index.ts";
 import { IndexRebuilder } from "./index/rebuilder.ts";
-import { LeaderWork } from "./leader-work.ts";
+import { LeaderWork, nextUpgrade } from "./leader-work.ts";
 import { releaseBytesMax } from "./limits.ts";
 import { defaultMessaging, type MessagingSettings } from "./messaging-settings.ts";
 import { aboutBrokerGroup } from "./objects.ts";
@@ -147,7 +147,7 @@ export class Broker {
   private diskTimer: Timer | undefined;
   /**
    * Set only once this broker has applied an entry of its own term, so that its state has every acknowledged
-   * write. It does not prove that the broker still leads: a read that must be current uses
+   * write, and only in format 4 or later. It does not prove that the broker still leads: a read that must be current uses
    * `BrokerLog.confirm`.
    */
   private isServing = false;
@@ -341,7 +341,7 @@ export class Broker {
   }
 
   private checkRole(): void {
-    const { self, group: groupOf, changed } = this.options;
+    const { self, group: groupOf, changed, state } = this.options;
     const group = groupOf();
     const leads = group?.leader === self;
     if (!leads && this.isServing) {
@@ -349,17 +349,22 @@ export class Broker {
       changed();
     }
     if (!leads || this.isServing || this.isPreparing || group === undefined) return;
+    const isOutdated = state.format < 4;
+    const upgrade = isOutdated ? nextUpgrade(this.context) : undefined;
+    if (isOutdated && upgrade === undefined) return;
     this.isPreparing = true;
-    this.context.log.catchUp(self, (term) => {
+    this.context.log.catchUp(self, upgrade, (term) => {
       assert(this.isPreparing && !this.isServing, "a broker starts to serve once for each barrier");
       this.isPreparing = false;
       // The node outlives the broker during a graceful shutdown, and may still commit the barrier.
       if (term === undefined || group.leader !== self || this.isStopped) return;
+      // A full log has refused the upgrade.
+      if (state.format < 4) return;
       this.term = term;
       this.isServing = true;
       this.pops.open();
       this.parked.open();
-      this.locks.open();
+      this.locks.open(isOutdated);
       this.redirects.open();
       this.leaderWork.start();
       this.transactionChecks.start();
@@ -419,7 +424,7 @@ export class Broker {
   }
 
   private isForwardable(connection: WireConnection, { code, fields }: RemotingCommand): boolean {
-    if (!forwardedConsumerCodes.has(code) || this.options.state.format < 4) return forwardedCodes.has(code);
+    if (!forwardedConsumerCodes.has(code)) return forwardedCodes.has(code);
     return code !== requests.updateConsumerOffset || this.consumers.isLiveCommit(connection, fields);
   }
 

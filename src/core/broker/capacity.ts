@@ -9,7 +9,6 @@ import {
   youngQueueMax,
 } from "./limits.ts";
 import { inFlightMax, skippedMax } from "./state/deliveries.ts";
-import { delayedMax, staleHeapEntriesMax } from "./state/format-1/schedule.ts";
 
 /** The limits that the simulator scales down. All brokers of a group must use the same values. */
 export interface Capacity {
@@ -18,9 +17,7 @@ export interface Capacity {
   readonly positionsMax: number;
   readonly groupsMax: number;
   readonly youngQueueMax: number;
-  readonly delayedMax: number;
   readonly transactionsMax: number;
-  readonly staleHeapEntriesMax: number;
   readonly inFlightMax: number;
   readonly skippedMax: number;
   readonly responseBytesMax: number;
@@ -45,9 +42,7 @@ export const defaultCapacity: Capacity = {
   positionsMax,
   groupsMax,
   youngQueueMax,
-  delayedMax,
   transactionsMax,
-  staleHeapEntriesMax,
   inFlightMax,
   skippedMax,
   responseBytesMax,

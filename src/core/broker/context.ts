@@ -28,12 +28,6 @@ export const tooManyTopics: RemotingResponse = refuse(
 export const noTopic = (topic: string): RemotingResponse =>
   refuse(responseCodes.noTopic, `topic ${topic.slice(0, 255)} does not exist`);
 
-/** The response to a request that needs format 2. */
-export const needsUpgrade: RemotingResponse = refuse(
-  responseCodes.notServing,
-  "this request is available once every broker of the group runs this version",
-);
-
 /** State shared by the parts of a broker. */
 export interface BrokerContext extends TaskPorts {
   readonly events?: Events | undefined;

@@ -2,33 +2,28 @@ import type { Task } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
-import {
-  carryingFormatVersion,
-  indexedBrokerFormatVersion,
-  keptBacklogFormatVersion,
-  sharedProgressFormatVersion,
-} from "../storage/format/format.ts";
+import { keptBacklogFormatVersion, sharedProgressFormatVersion } from "../storage/format/format.ts";
 import type { BrokerContext } from "./context.ts";
 import { isIncomplete } from "./index/message-index.ts";
 import type { IndexRebuilder } from "./index/rebuilder.ts";
 import { DelayedDelivery } from "./produce/delayed-delivery.ts";
 import { Carrier } from "./retention/carrier.ts";
 import { expireMessages } from "./retention/expiry.ts";
-import {
-  upgradeEntry,
-  upgradeToFiveEntry,
-  upgradeToFourEntry,
-  upgradeToThreeEntry,
-} from "./state/entries.ts";
+import { upgradeToFiveEntry, upgradeToFourEntry } from "./state/entries.ts";
 
 /** Bounds on the interval between rounds. Within them, the earliest due time decides. */
 const intervalMin: Micros = 20 * millisecond;
 const intervalMax: Micros = 200 * millisecond;
 const expireEvery: Micros = second;
-const upgradeReminder: Micros = 600 * second;
 /** A leader that rebuilds its index for this long hands over. Every broker may be rebuilding, so it seldom does. */
 const rebuildPatience: Micros = 5 * second;
 const handOverInterval: Micros = 600 * second;
+
+/** The entry that switches the group to the latest format that every member reads; undefined if there is none yet. */
+export function nextUpgrade({ state, log }: BrokerContext): Uint8Array | undefined {
+  if (state.format < 5 && log.requireFormat(keptBacklogFormatVersion)) return upgradeToFiveEntry;
+  return state.format < 4 && log.requireFormat(sharedProgressFormatVersion) ? upgradeToFourEntry : undefined;
+}
 
 /** The leader's timed work. Each kind reads what the others change, so they take turns. */
 export class LeaderWork {
@@ -39,7 +34,6 @@ export class LeaderWork {
   private timer: Timer | undefined;
   private readonly task: PeriodicTask;
   private nextExpiry: Micros = 0;
-  private nextReminder: Micros = 0;
   private nextHandOver: Micros = 0;
 
   constructor(context: BrokerContext, rebuilder: IndexRebuilder) {
@@ -63,7 +57,6 @@ export class LeaderWork {
     this.delayed.reset();
     this.carrier.reset();
     this.deferHandOver(rebuildPatience);
-    this.nextReminder = this.context.clock.monotonic() + upgradeReminder;
     this.poll();
   }
 
@@ -80,9 +73,9 @@ export class LeaderWork {
   }
 
   private poll(): void {
-    const { clock, state } = this.context;
+    const { clock } = this.context;
     this.timer?.cancel();
-    const wait = state.format === 1 ? 0 : this.delayed.nextDue * millisecond - clock.wall();
+    const wait = this.delayed.nextDue * millisecond - clock.wall();
     this.timer = clock.at(clock.monotonic() + Math.min(intervalMax, Math.max(intervalMin, wait)), () =>
       this.poll(),
     );
@@ -97,7 +90,8 @@ export class LeaderWork {
   /** Until its index is complete, a leader cannot serve some messages, and releases no delayed ones. */
   private handOverIfIncomplete(): void {
     const { state, log, clock, warn } = this.context;
-    if (state.format === 1 || this.rebuilder.gaps.length === 0) return this.deferHandOver(rebuildPatience);
+    if (state.formerQueues !== undefined || this.rebuilder.gaps.length === 0)
+      return this.deferHandOver(rebuildPatience);
     if (clock.monotonic() < this.nextHandOver) return;
     this.deferHandOver(handOverInterval);
     warn("Transferring leadership, because this broker's message index is still being rebuilt.");
@@ -106,7 +100,8 @@ export class LeaderWork {
 
   /** One batch of each kind at a time: under a steady load, some message is always due. */
   private *round(): Task<void> {
-    yield* this.upgrade();
+    const upgrade = nextUpgrade(this.context);
+    if (upgrade !== undefined) yield* this.context.log.commit([upgrade]);
     while (this.timer !== undefined) {
       const hasReleased = yield* this.delayed.release();
       yield* this.expire();
@@ -120,24 +115,5 @@ export class LeaderWork {
     if (this.timer === undefined || clock.monotonic() < this.nextExpiry) return;
     this.nextExpiry = clock.monotonic() + expireEvery;
     yield* expireMessages(this.context, this.carrier);
-  }
-
-  /** Switches the group to the latest format that every member reads, once this broker can serve from its index. */
-  private *upgrade(): Task<void> {
-    const { state, log, clock, warn } = this.context;
-    if (state.format === 5 || this.rebuilder.gaps.length > 0) return;
-    if (log.requireFormat(keptBacklogFormatVersion)) return void (yield* log.commit([upgradeToFiveEntry]));
-    if (state.format === 4) return;
-    if (log.requireFormat(sharedProgressFormatVersion)) return void (yield* log.commit([upgradeToFourEntry]));
-    if (state.format === 3) return;
-    if (log.requireFormat(carryingFormatVersion)) return void (yield* log.commit([upgradeToThreeEntry]));
-    if (state.format === 2) return;
-    if (log.requireFormat(indexedBrokerFormatVersion)) return void (yield* log.commit([upgradeEntry]));
-    if (clock.monotonic() < this.nextReminder) return;
-    this.nextReminder = clock.monotonic() + upgradeReminder;
-    warn(
-      "This group still keeps its queues in memory, because a member is down, runs an older version or has compatibleWith. " +
-        "Start every member with this version and without that setting, or remove that member.",
-    );
   }
 }

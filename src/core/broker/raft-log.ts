@@ -202,11 +202,12 @@ export class BrokerLog {
 
   /**
    * Waits until a new leader has applied the entries of earlier terms.
+   * @param entry takes the place of the barrier.
    * @param done receives its term, or undefined on failure.
    */
-  catchUp(self: NodeId, done: (term: number | undefined) => void): void {
+  catchUp(self: NodeId, entry: Uint8Array | undefined, done: (term: number | undefined) => void): void {
     const group = this.group();
-    this.append([barrier], (refusal, [applied]) => {
+    this.append([entry ?? barrier], (refusal, [applied]) => {
       if (group === undefined) return done(undefined);
       if (refusal === undefined)
         return done(group.termAt((applied?.commitLogOffset ?? -1) - this.firstCommitLogOffset));

@@ -52,8 +52,8 @@ export type Admitted =
 export interface SessionSecrets {
   /** The applied key, if the group has one. */
   readonly key: SessionKey | undefined;
-  /** Random bytes for a key at this index; undefined while a member may not support tokens. */
-  newSecret(index: number): Uint8Array | undefined;
+  /** Random bytes for a key at this index. */
+  newSecret(index: number): Uint8Array;
 }
 
 const noDuplicates: readonly number[] = [];

@@ -584,6 +584,15 @@ export class Group implements LinkGroup {
 
   refused(peer: string, refusal: Refusal): void {
     this.ports.trace.emit({ kind: "refuse", ...this.at, code: refusal.code, peer });
+    // The operator needs the reason on this side too.
+    if (refusal.code === "wrong-version")
+      this.ports.trace.emit({
+        kind: "peer",
+        ...this.at,
+        peer: peer as NodeId,
+        change: "refused",
+        reason: refusal.message,
+      });
   }
 
   surplus(peer: NodeId | "", reason: string): void {

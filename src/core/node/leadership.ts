@@ -13,7 +13,6 @@ import { secretBytes } from "../io/random.ts";
 import type { QueueLoad } from "../io/task-health.ts";
 import type { RaftView } from "../raft/view.ts";
 import { AppendAdmission } from "./append-admission.ts";
-import { sessionTokenVersion } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
 import { type Appended, type ProposalLimits, Proposals, type Proposer } from "./proposals.ts";
 
@@ -100,13 +99,6 @@ export class Leadership implements Proposer {
     return SessionKey.decode(this.options.commitLog.configuration);
   }
 
-  private newSecret(index: number): Uint8Array | undefined {
-    const { group, ports, allSupport } = this.options;
-    // Every member must be able to take over sessions that clients know by tokens.
-    if (!allSupport(sessionTokenVersion)) return undefined;
-    return secretBytes(ports.random, `session-key(${group},${index})`, sessionSecretBytes);
-  }
-
   /** Appends a configuration entry. */
   configure(content: EntryContent, done: Done<Appended>): void {
     this.proposals.configure(content, done);
@@ -141,10 +133,10 @@ export class Leadership implements Proposer {
     if (this.gate !== undefined || view.role !== "leader") return;
     if (view.termStart < 0 || this.appliedIndex < view.termStart) return;
     assert(view.lastIndex === this.appliedIndex, "a leader appends nothing before its no-op is applied");
-    const { commitLog, commitLimits } = this.options;
+    const { commitLog, commitLimits, group, ports } = this.options;
     this.gate = new Admission(commitLog.sessions, this.appliedIndex, commitLimits, {
       key: this.appliedKey(),
-      newSecret: (index) => this.newSecret(index),
+      newSecret: (index) => secretBytes(ports.random, `session-key(${group},${index})`, sessionSecretBytes),
     });
     this.flushSoon();
   }

@@ -48,7 +48,7 @@ export class ProgramReads {
     if (program !== "" && commitLog.programName === undefined)
       return new LogError(
         "unavailable",
-        `the log has not recorded ${describeProgram(own)} yet: every member must be up and run it, without compatibleWith`,
+        `the log has not recorded ${describeProgram(own)} yet: every member must be up and run it`,
       );
     return answerQuery(input, (query) => application.answerQuery?.(query));
   }

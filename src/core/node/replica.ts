@@ -24,7 +24,6 @@ import { MembershipChanger } from "./membership/membership-changer.ts";
 import { PeerIdentities } from "./membership/peer-identities.ts";
 import type { OpenedGroup } from "./open-group.ts";
 import type { PeerLinks } from "./peers/links.ts";
-import { agesVersion, programVersion } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
 import { ProgramCheck } from "./program-check.ts";
 import { ProgramReads } from "./program-reads.ts";
@@ -266,7 +265,7 @@ export class Replica {
       recorded: () => this.commitLog.programName,
       voters: () => this.opened.raft.view.voters,
       others,
-      peers: () => this.identities.supporting(programVersion),
+      peers: () => this.identities.greeted(),
       send: (to, frame) => void links().send(to, group, "control", frame),
       isReadyLeader: () => this.leadership.admission !== undefined,
       propose: (content, done) => this.leadership.configure(content, done),
@@ -286,7 +285,7 @@ export class Replica {
       position: () =>
         keeping?.ageMax === undefined ? application?.agePosition?.() : this.commitLog.appliedIndex,
       voters: () => this.opened.raft.view.voters,
-      peers: () => this.identities.supporting(agesVersion),
+      peers: () => this.identities.greeted(),
       send: (to, frame) => links().send(to, group, "control", frame),
       mayWrite: () => health.state !== "failed",
       writeFailed: (fault) => {
@@ -551,7 +550,7 @@ export class Replica {
   reportMembers(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
     if (change !== undefined) return this.membershipChanger.change(change, done);
     // A follower may have missed the latest configuration.
-    if (this.membershipChanger.reportsStatus) done(undefined, this.membershipChanger.status());
+    if (this.opened.raft.view.role === "leader") done(undefined, this.membershipChanger.status());
     else done(new LogError("not-leader", "only the leader reports the status of the members"), []);
   }
 

@@ -1,7 +1,7 @@
-import { forEachConcurrently, runSteps, type Task } from "../base/task.ts";
-import { type Micros, millisecond, second } from "../base/units.ts";
+import { runSteps, type Task } from "../base/task.ts";
+import { millisecond } from "../base/units.ts";
 import { receiptsMax } from "../broker/limits.ts";
-import { requests, responseCodes } from "../broker/protocol/codes.ts";
+import { requests } from "../broker/protocol/codes.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import type { Lease, LeaseTerms } from "./lease.ts";
 
@@ -11,15 +11,11 @@ interface Completion {
   readonly done: (response: RemotingCommand | undefined) => void;
 }
 
-/** After a broker group has refused a batch, because its upgrade is not complete, it gets none for this long. */
-const batchPause: Micros = 60 * second;
-
 /** Acknowledges the jobs that a worker completes in one turn with one request to each broker group. */
 export class Acknowledger {
   private readonly terms: LeaseTerms;
   /** By broker group. A flush is scheduled while there are any. */
   private unsent = new Map<string, Completion[]>();
-  private batchesFrom: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(terms: LeaseTerms) {
     this.terms = terms;
@@ -43,23 +39,13 @@ export class Acknowledger {
 
   private *send(brokerGroup: string, batch: readonly Completion[]): Task<void> {
     const { clock, leaders, topic, group, leaseMs } = this.terms;
-    if (batch.length > 1 && clock.monotonic() >= this.batchesFrom) {
-      const deadline = clock.monotonic() + leaseMs * millisecond;
-      const fields = {
-        consumerGroup: group,
-        topic,
-        receipts: batch.map(({ lease }) => lease.receipt).join(" "),
-      };
-      const request = { code: requests.ackMessages, fields };
-      const response = yield* leaders.call(brokerGroup, request, () => clock.monotonic() >= deadline);
-      if (response?.code !== responseCodes.unknownRequest) {
-        for (const { done } of batch) done(response);
-        return;
-      }
-      this.batchesFrom = clock.monotonic() + batchPause;
-    }
-    yield* forEachConcurrently(batch, receiptsMax, function* ({ lease, done }) {
-      done(yield* lease.settle(requests.ackMessage));
-    });
+    const [only] = batch;
+    if (only !== undefined && batch.length === 1)
+      return only.done(yield* only.lease.settle(requests.ackMessage));
+    const deadline = clock.monotonic() + leaseMs * millisecond;
+    const receipts = batch.map(({ lease }) => lease.receipt).join(" ");
+    const request = { code: requests.ackMessages, fields: { consumerGroup: group, topic, receipts } };
+    const response = yield* leaders.call(brokerGroup, request, () => clock.monotonic() >= deadline);
+    for (const { done } of batch) done(response);
   }
 }

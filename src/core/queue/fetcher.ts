@@ -36,8 +36,6 @@ interface Pop {
 
 /** How long a pop waits at the broker. */
 export const pollTime: Micros = 15 * second;
-/** A broker of release 0.4 cannot withdraw a pop, and waits only this long. */
-const shortPollMs = 1_000;
 /** A broker misses the withdrawal of a pop that it is serving at that moment. */
 const withdrawalInterval: Micros = 200 * millisecond;
 /** The pops in flight to a broker group that has a backlog. */
@@ -94,7 +92,6 @@ export class Fetcher {
       maxMsgNums: String(count),
       invisibleTime: String(leaseMs),
       maxReconsumeTimes: String(this.deliveriesMax - 1),
-      pollTime: String(shortPollMs),
       longPollTime: String(pollTime / millisecond),
       popId: this.newPopId(),
     };

@@ -13,16 +13,14 @@ export interface Restore {
   readonly service: GroupService;
   /** Milliseconds since the Unix epoch. */
   readonly atMs: number;
-  /** False if an older version must be able to run the group. It then reuses the positions of lost data. */
-  readonly skipsPositions: boolean;
 }
 
 /**
  * The commands that make a service skip the positions that its former group may have issued. A log has none, because
  * its indexes are consecutive: its clients recognize the new cluster id, or the new term.
  */
-function commandsOf({ service, atMs, skipsPositions }: Restore): readonly Uint8Array[] {
-  if (!skipsPositions || service === "log") return [];
+function commandsOf({ service, atMs }: Restore): readonly Uint8Array[] {
+  if (service === "log") return [];
   if (service === "broker") return restoreEntries(atMs);
   return [encodeEntry({ kind: "restore", origin: 0, number: 0, time: atMs })];
 }

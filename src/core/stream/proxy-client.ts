@@ -221,13 +221,6 @@ export class ProxyClient {
     route.link ??= this.linkFor(route);
     const { link } = route;
     if (link?.isOpen !== true) return;
-    if (!link.deduplicates && route.inDoubt > 0) {
-      // Now that this proxy is known not to deduplicate, another may be preferred.
-      route.link = this.linkFor(route);
-      if (route.link === link)
-        this.abandonDoubts(route, `the proxy at ${link.address} does not deduplicate records`);
-      return this.pump(route);
-    }
     if (route.awaitedWindow !== link.window) this.send(route, link, turn === link.window);
   }
 
@@ -237,7 +230,7 @@ export class ProxyClient {
     const { window } = link;
     const { stream, attempt, session, firstPending, unreachable, sentBytes } = route;
     const now = this.clock.monotonic();
-    const isProbing = link.deduplicates && !route.isServed;
+    const isProbing = !route.isServed;
     let late: Write[] | undefined;
     while (route.hasWaiting && !(isProbing && route.sent > 0)) {
       if (!window.allows(hasTurn ? route.sentBytes - sentBytes : undefined)) {
@@ -255,7 +248,7 @@ export class ProxyClient {
         late.push(write);
         continue;
       }
-      const origin = link.deduplicates ? { writer, sequence, firstPending, session } : undefined;
+      const origin = { writer, sequence, firstPending, session };
       window.sent(write, now);
       link.inFlight.set(id, write);
       link.link.send({ id, attempt, stream, txid, payload, origin, unreachable });
@@ -300,19 +293,15 @@ export class ProxyClient {
   }
 
   private linkFor(route: Route): Link | undefined {
-    const { proxies, links } = this;
+    const { proxies } = this;
     const { stream, owner, refusals } = route;
     if (owner !== undefined) {
       if (!this.isUnreachable(owner)) return this.linkTo(owner);
       route.unreachable = owner;
       route.owner = undefined;
     }
-    // Older proxies neither deduplicate nor take a stream over early.
-    const isRecovering = route.unreachable !== undefined || route.inDoubt > 0;
-    const isOlder = (link: Link | undefined): boolean => link?.isOpen === true && !link.deduplicates;
-    const canRecover = (address: string): boolean =>
-      address !== route.unreachable && !isOlder(links.get(address));
-    const preferred = isRecovering ? proxies.pick(stream, canRecover, refusals) : undefined;
+    const isOther = (address: string): boolean => address !== route.unreachable;
+    const preferred = route.unreachable === undefined ? undefined : proxies.pick(stream, isOther, refusals);
     const best = preferred ?? proxies.pick(stream, () => true, refusals);
     return best === undefined ? undefined : this.linkTo(best);
   }
@@ -333,13 +322,11 @@ export class ProxyClient {
       isOpen: false,
       isRedial: this.proxies.wasUnreachable(address),
       heardAt: 0,
-      deduplicates: false,
       silentSweeps: 0,
       link: this.network.dial(
         address,
         {
-          opened: (deduplicates) => {
-            link.deduplicates = deduplicates;
+          opened: () => {
             link.isOpen = true;
             link.silentSweeps = 0;
             for (const route of this.active) if (route.link === link) this.pump(route);
@@ -366,7 +353,7 @@ export class ProxyClient {
     link.inFlight.delete(id);
     link.window.ended(write, "dlsn" in outcome, link.heardAt);
     route.unreachable = undefined;
-    if (isRetried(outcome, link.deduplicates)) {
+    if (isRetried(outcome, true)) {
       if ("fault" in outcome && outcome.fault.retry === "unknown") route.markInDoubt(write);
       if (route.rejected.length === 0) this.redirect(route, link, outcome);
       route.rejected.push(write);
@@ -414,16 +401,10 @@ export class ProxyClient {
       // If it does own the stream, the next proxy need not redirect the client to it first.
       if (isUnreachable && route.owner === undefined) route.unreachable ??= address;
     }
-    if (link.deduplicates)
-      for (const write of unanswered) {
-        write.route.markInDoubt(write);
-        write.route.rejected.push(write);
-      }
-    else
-      this.fail(
-        unanswered,
-        unknownOutcome(`lost the connection to the proxy at ${address} before it responded: ${reason}`),
-      );
+    for (const write of unanswered) {
+      write.route.markInDoubt(write);
+      write.route.rejected.push(write);
+    }
     for (const route of routes) this.pump(route);
   }
 
@@ -479,7 +460,7 @@ export class ProxyClient {
     for (const link of [...this.links.values()]) {
       if (!link.isOpen && now - link.startedAt >= connectTimeout) this.lost(link, "it is unreachable");
       else if (this.isOverdue(link, now)) {
-        if (link.deduplicates) this.slowUntil = now + slownessMemory;
+        this.slowUntil = now + slownessMemory;
         this.lost(link, "it does not respond");
       } else if (checkSilence(link)) this.lost(link, "it does not respond");
     }
@@ -504,12 +485,12 @@ export class ProxyClient {
     if (late.length > 0) this.fail(late, new StreamFault("unavailable", this.whyNotAccepted(route)));
   }
 
-  private isOverdue({ inFlight, heardAt, deduplicates }: Link, now: Micros): boolean {
+  private isOverdue({ inFlight, heardAt }: Link, now: Micros): boolean {
     if (inFlight.size === 0) return false;
     let oldest = now;
     for (const { ticket } of inFlight.values()) oldest = Math.min(oldest, ticket?.sentAt ?? now);
     const { responseTimeout, backlogTimeout } = this.limits;
-    const factor = deduplicates && now < this.slowUntil ? slownessFactor : 1;
+    const factor = now < this.slowUntil ? slownessFactor : 1;
     return now - Math.max(oldest, heardAt) >= factor * responseTimeout || now - oldest >= backlogTimeout;
   }
 
@@ -568,13 +549,12 @@ function takeInFlight({ inFlight, window, heardAt }: Link): Write[] {
 }
 
 /**
- * Counts a sweep, and pings a proxy that has been silent. An older proxy gets the full response timeout, because
- * its records cannot be resent.
+ * Counts a sweep, and pings a proxy that has been silent.
  * @returns whether the ping has timed out.
  */
 function checkSilence(link: Link): boolean {
   if (!link.isOpen) link.silentSweeps += 1;
-  if (!link.deduplicates || link.inFlight.size === 0) return false;
+  if (link.inFlight.size === 0) return false;
   link.silentSweeps += 1;
   if (link.silentSweeps === silentSweeps.ping)
     link.link.ping(() => {

@@ -97,15 +97,15 @@ export interface ProxyNetwork {
 export interface ProxyLink {
   /** Only after `opened`. */
   send(write: ProxyWrite): void;
-  /** Asks a proxy that deduplicates for a sign of life, which does not wait for its records. */
+  /** Asks the proxy for a sign of life, which does not wait for its records. */
   ping(onResponse: () => void): void;
   /** No events are delivered after this. */
   close(): void;
 }
 
 export interface ProxyLinkEvents {
-  /** @param deduplicates whether the process at the other end has confirmed that it honours `origin`. */
-  opened(deduplicates: boolean): void;
+  /** The proxy has confirmed that it honours `origin`. */
+  opened(): void;
   answered(id: number, outcome: ProxyOutcome): void;
   /** The last event. Writes without a response may or may not have been stored. */
   lost(reason: string): void;

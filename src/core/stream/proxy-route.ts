@@ -38,7 +38,6 @@ export interface Link {
   isOpen: boolean;
   /** The proxy was unreachable shortly before this connection was dialled. */
   readonly isRedial: boolean;
-  deduplicates: boolean;
   /** When the proxy last responded to any write; 0 before that. */
   heardAt: Micros;
   /** Sweeps spent waiting for it since its last sign of life. Unlike time, they exclude the client's own stalls. */

@@ -12,29 +12,7 @@ export interface Snapshot {
   readonly gaps: readonly Gap[];
 }
 
-export interface Failure extends ReportFailure {
-  readonly observation?: Observation | undefined;
-}
-
-export const observedRelease = "0.2";
-
-/** Evidence that a server of release 0.2, which gives no report, serves in this role. */
-export interface Observation {
-  readonly role: Role;
-  /** Of a metadata server. */
-  readonly node?: string;
-  readonly isLeader?: boolean;
-}
-
-export function isObserved({ role, failure }: Pick<Server, "role" | "failure">): boolean {
-  return failure?.observation?.role === role;
-}
-
-/** The releases all call themselves 0.1.0, and only 0.3 gives a report. */
-export function serverVersion(server: Server): string | undefined {
-  if (isObserved(server)) return observedRelease;
-  return server.report?.version === "0.1.0" ? "0.3" : server.report?.version;
-}
+export type Failure = ReportFailure;
 
 /** A server has either a report or a failure. */
 export interface Server {
@@ -72,8 +50,6 @@ export interface Bookie extends Server {
   /** `unknown` while the metadata cannot be read. */
   readonly registration: "writable" | "read-only" | "absent" | "unknown";
   readonly isDecommissioning: boolean;
-  /** For how long it has been registered as writable. It includes the skew of the metadata leader's clock. */
-  readonly writableForMs?: number | undefined;
 }
 
 /** The ledger fragments that have the same bookies, quorums and state. */
@@ -81,8 +57,6 @@ export interface Placement extends Quorums {
   readonly bookies: readonly string[];
   /** `open`: a writer may add entries. `audited`: every bookie was verified to have its share. */
   readonly state: "open" | "settled" | "audited";
-  /** Bookies whose disk was replaced, and that may still lack entries. Only set where there is no audit. */
-  readonly doubtful?: readonly string[];
   /** One of the ledgers. */
   readonly ledgerId: string;
 }

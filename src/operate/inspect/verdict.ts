@@ -1,7 +1,7 @@
 import type { Role } from "../../prod/platform/process/roles.ts";
 import { didYouMean } from "../../prod/platform/process/suggest.ts";
 import type { Collector } from "./collect/collector.ts";
-import { assumptionsFor, obstaclesTo, type Target, targetOf } from "./diagnose/safety.ts";
+import { obstaclesTo, type Target, targetOf } from "./diagnose/safety.ts";
 import { called, listed } from "./diagnose/wording.ts";
 import { type BookieCluster, hostOf, type Snapshot, serversOf } from "./snapshot.ts";
 
@@ -13,7 +13,7 @@ export interface Verdict {
   /** The names that stand for none. */
   readonly unknown: readonly string[];
   readonly reasons: readonly string[];
-  /** What servers of release 0.2 cannot prove. */
+  /** Always empty. */
   readonly assumptions: readonly string[];
 }
 
@@ -43,7 +43,7 @@ export function verdictOf(snapshot: Snapshot, names: readonly string[]): Verdict
     servers: servers.map((server) => ({ role: server.role, name: server.name, description: called(server) })),
     unknown,
     reasons,
-    assumptions: [...assumptionsFor(snapshot, servers)],
+    assumptions: [],
   };
 }
 

@@ -106,30 +106,6 @@ describe("retention", () => {
     expect(pop(broker).code).to.equal(responseCodes.pullNotFound);
   });
 
-  for (const [format, formatMax] of [
-    [1, 2],
-    [2, 4],
-  ])
-    it(`waits in format ${format} while a message waits, until every member reads copies`, () => {
-      broker = Object.assign(new InProcessBroker(undefined, undefined, false), {
-        mayUpgrade: true,
-        formatMax,
-      });
-      fill();
-      expect(broker.expireAll()).to.equal(true);
-      broker.send("t", "delayed", { TIMER_DELAY_SEC: "30" });
-      expect([broker.expireAll(), broker.state.format, broker.broker.isRetentionHeld]).to.deep.equal([
-        false,
-        format,
-        true,
-      ]);
-      expect(broker.warnings.join()).to.match(/Keeping expired entries.*older version/);
-      broker.formatMax = 5;
-      expect([broker.expireAll(), broker.broker.isRetentionHeld]).to.deep.equal([true, false]);
-      broker.clock.pass(30 * second);
-      expect(broker.pull("t").map(textOf)).to.deep.equal(["delayed"]);
-    });
-
   it("waits while a message cannot be read, or its copy is refused", () => {
     const id = idIn(broker.send("t", "half", half));
     broker.unreadable.add(Number(id));

@@ -5,7 +5,7 @@ import { InProcessBroker } from "./support/own-broker.ts";
 
 describe("the dead letters of all groups", () => {
   it("are counted for groups that read no topic, and for a bounded number of groups @slow", () => {
-    const broker = new InProcessBroker(undefined, undefined, false);
+    const broker = new InProcessBroker();
     const add = (topic: string) => {
       const queues = { readQueueNums: "1", writeQueueNums: "1", perm: "6" };
       expect(broker.ask(requests.createTopic, { topic, ...queues }).code).to.equal(0);

@@ -17,7 +17,6 @@ class Group {
   known = this.actual;
   isReady = true;
   closedClients = 0;
-  isEarlierRelease = false;
   readonly executed: number[] = [];
   readonly codes: (number | undefined)[] = [];
   readonly forwarder = new Forwarder(this.host("n0"));
@@ -58,7 +57,7 @@ class Group {
       close();
       near.closed(reason);
     };
-    later(() => (this.isEarlierRelease ? this.disconnect("protocol") : near.opened()));
+    later(() => near.opened());
     return { send: sender(far), close };
   }
 
@@ -133,14 +132,6 @@ describe("forwarding to the leader", () => {
     group.send(1, group.clock.monotonic());
     group.clock.pass(second);
     expect([group.codes, group.executed, group.closedClients]).to.deep.equal([[14, 0], [1], 1]);
-  });
-
-  it("does not wait for a leader that runs an earlier release", () => {
-    const group = new Group();
-    group.isEarlierRelease = true;
-    group.send();
-    group.clock.pass(5 * millisecond);
-    expect(group.codes).to.deep.equal([14]);
   });
 
   it("holds at most 64 MiB, and no request that exceeds a frame", () => {

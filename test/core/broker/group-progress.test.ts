@@ -9,9 +9,8 @@ import { InProcessBroker, textOf } from "./support/own-broker.ts";
 const consumerGroup = "g";
 const retryTopic = "%RETRY%g";
 
-function setUp({ formatMax = Number.POSITIVE_INFINITY, ...settings } = {}) {
-  const broker = new InProcessBroker(undefined, undefined, false);
-  Object.assign(broker, { mayUpgrade: true, formatMax });
+function setUp(settings = {}) {
+  const broker = new InProcessBroker();
   broker.consumerSettings = { ...defaultConsumerSettings, ...settings };
   broker.restart();
   const ask = (code, topic, fields = {}) =>
@@ -86,20 +85,6 @@ describe("messages that wait for a retry", () => {
     broker.store(takeEntry({ group: "g", topic: "t", countMax: count, now, invisibleMs, scans, ...limit }));
     expect(broker.state.deliveries.of("g", "t").open.size).to.equal(count);
   }
-
-  it("stop a group at 10,000 until the upgrade is finalized, and no longer afterwards", () => {
-    const group = setUp({ formatMax: 5 });
-    const { broker, send, pop, counts } = group;
-    failMany(group, 10_000, 600_000);
-    send("t", "healthy");
-    expect(pop("t")).to.deep.equal([]);
-    expect(broker.broker.stoppedGroups).to.deep.equal([{ group: "g", topic: "t", limit: 10_000 }]);
-    broker.formatMax = Number.POSITIVE_INFINITY;
-    broker.clock.pass(second);
-    broker.restart();
-    expect(texts(pop("t"))).to.deep.equal(["healthy"]);
-    expect(counts("t")).to.include({ waiting: 0, inFlight: 10_001, isStopped: false });
-  });
 
   for (const maxMsgNums of [1, 32])
     it(`leave every second pop of ${maxMsgNums} to new messages when many are due`, () => {

@@ -22,7 +22,7 @@ describe("a lease that a stopping proxy has parked", () => {
     return bodiesIn(pop(broker));
   };
   const start = (formatMax = Number.POSITIVE_INFINITY): void => {
-    broker = Object.assign(new InProcessBroker(undefined, undefined, false), { mayUpgrade: true, formatMax });
+    broker = new InProcessBroker(undefined, undefined, formatMax);
     broker.clock.pass(second);
     broker.send("t", "slow");
     pop(broker);
@@ -33,9 +33,8 @@ describe("a lease that a stopping proxy has parked", () => {
   };
 
   for (const [format, formatMax] of [
-    [1, 2],
-    [3, 5],
     [4, 7],
+    [5, 8],
   ])
     describe(`in format ${format}`, () => {
       beforeEach(() => {

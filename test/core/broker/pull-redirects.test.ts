@@ -53,11 +53,8 @@ describe("a pull of Apache's consumers after a change of leader", () => {
     expect(pull(fromStart)).to.equal("0 0 1");
   });
 
-  it("is refused if it comes from our own clients, or while a member may run an earlier release", () => {
+  it("is refused if it comes from our own clients", () => {
     broker.elect(nodeId("n2"));
     expect(pull(own)).to.equal("14");
-    broker = new InProcessBroker(undefined, undefined, false);
-    broker.elect(nodeId("n2"));
-    expect(pull()).to.equal("14");
   });
 });

@@ -52,19 +52,13 @@ describe("queue locks", () => {
     expect(race()).to.deep.equal([true, false]);
   });
 
-  it("are not granted for 30 s by a new leader before format 4, and are logged after the upgrade", () => {
-    broker = new InProcessBroker(undefined, undefined, false);
+  it("are not granted for 30 s after an upgrade from a format that did not log them", () => {
     broker.send("t", "message");
-    expect(lock("first")).to.equal(true);
-    broker.restart();
-    broker.clock.pass(28 * second);
-    expect(lock("second")).to.equal(false);
+    broker.restartInFormatOne();
+    broker.formatMax = 7;
+    broker.clock.pass(29 * second);
+    expect(lock("first")).to.equal(false);
     broker.clock.pass(2 * second);
-    expect(lock("second")).to.equal(true);
-    broker.mayUpgrade = true;
-    broker.clock.pass(second);
-    expect([lock("first"), lock("second")]).to.deep.equal([false, true]);
-    broker.restart();
-    expect([lock("first"), lock("second")]).to.deep.equal([false, true]);
+    expect(lock("first")).to.equal(true);
   });
 });

@@ -205,14 +205,11 @@ describe("a change of a topic's queues", () => {
     });
   });
 
-  it("needs force before format 4, and then waits for every older message", () => {
-    broker = new InProcessBroker(undefined, undefined, false);
+  it("waits for every message from before format 4", () => {
     resize(4);
     broker.send("t", "may be ordered");
-    expect(resize(8).code).to.equal(notServing);
-    expect(resize(2, 2, force).code).to.equal(notServing);
-    expect(resize(8, 8, force).code).to.equal(0);
-    broker.mayUpgrade = true;
+    broker.restartInFormatOne();
+    broker.formatMax = 7;
     broker.clock.pass(second);
     broker.send("t", "unordered");
     expect(resize(16).code).to.equal(refused);

@@ -194,8 +194,7 @@ describe("unfinished messages", () => {
   });
 
   it("keep their entries in the log until every member can read their copies", () => {
-    broker = new InProcessBroker(undefined, undefined, false);
-    Object.assign(broker, { mayUpgrade: true, formatMax: 7 });
+    broker = new InProcessBroker(undefined, undefined, 7);
     sendAll("a");
     broker.clock.pass(second);
     expect([broker.state.format, age(), broker.broker.isRetentionHeld]).to.deep.equal([4, false, true]);

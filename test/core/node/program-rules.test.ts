@@ -70,4 +70,13 @@ describe("the rules of a program", () => {
     for (const at of [0, 1, 2]) restart(at);
     expect(apply(1)).to.deep.equal([601, 601, 601]);
   });
+
+  it("stay the current ones on a member whose hold returns after the switch", () => {
+    const holds: (string | undefined)[] = [undefined, undefined, undefined];
+    const { apply, restart } = groupWith(holds);
+    apply(100);
+    holds[2] = "0.5";
+    restart(2);
+    expect(apply(1, -500)).to.deep.equal([101, 101, 101]);
+  });
 });

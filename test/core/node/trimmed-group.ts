@@ -62,11 +62,10 @@ export class TrimmedGroup {
         application: registers,
         ...(kept && { keeping: kept }),
       };
-      const { ports: varied, compatibleWith } = vary(self, ports);
+      const { ports: varied } = vary(self, ports);
       const node = new Node(
         {
           self,
-          compatibleWith,
           processId: 0,
           listen: address,
           groups: [config],

@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import { firstTerm } from "#core/restore/first-entries";
 
-const termAt = (atMs: number, lastTerm: number) =>
-  firstTerm({ service: "log", atMs, skipsPositions: false }, lastTerm);
+const termAt = (atMs: number, lastTerm: number) => firstTerm({ service: "log", atMs }, lastTerm);
 
 describe("the first term of a restored log", () => {
   const now = Date.UTC(2030, 0);

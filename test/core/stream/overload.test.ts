@@ -23,7 +23,7 @@ function slowProxy() {
   const serve = slowServer(clock);
   const received = [];
   const dial = (_address, events) => {
-    clock.soon(() => events.opened(true));
+    clock.soon(() => events.opened());
     const send = ({ id, stream, origin }) => {
       if (origin.session === "") return clock.soon(() => events.answered(id, { session: "1/1:0:0" }));
       received.push(stream);

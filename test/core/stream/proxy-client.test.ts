@@ -21,7 +21,6 @@ describe("a client of write proxies", function () {
    */
   class Proxies implements ProxyNetwork {
     readonly rig: StreamRig;
-    deduplicates = true;
     responseDelay = 0;
     private readonly running = new Map<
       string,
@@ -69,9 +68,7 @@ describe("a client of write proxies", function () {
       const session = running && new ProxySession(running.proxy);
       const links = this.links.get(address) ?? new Set();
       this.links.set(address, links.add(events));
-      clock.soon(() =>
-        running === undefined ? events.lost("connection refused") : events.opened(this.deduplicates),
-      );
+      clock.soon(() => (running === undefined ? events.lost("connection refused") : events.opened()));
       return {
         send: (write: Parameters<ProxySession["receive"]>[0]) =>
           session?.receive(write, (outcome) =>
@@ -105,7 +102,7 @@ describe("a client of write proxies", function () {
     const { clock } = rig.ports();
     let redirects = 0;
     const dial: ProxyNetwork["dial"] = (address, events) => {
-      if (address === "b:1") clock.soon(() => events.opened(true));
+      if (address === "b:1") clock.soon(() => events.opened());
       const send = ({ id, unreachable }) => {
         if (unreachable !== "a:1") redirects += 1;
         clock.soon(() => events.answered(id, unreachable === "a:1" ? { dlsn: firstDlsn } : { owner: "a:1" }));
@@ -160,35 +157,26 @@ describe("a client of write proxies", function () {
     for (const stream of ["s", "t"]) expect(records(rig, stream, 250)).to.deep.equal(wanted);
   });
 
-  for (const [first, next] of [
-    [true, true],
-    [false, true],
-    [true, false],
-  ])
-    it(`resends a record in flight only if both proxies deduplicate: ${first}, ${next}`, () => {
-      const rig = new StreamRig();
-      rig.run(rig.ports().store.create("s"));
-      const proxies = new Proxies(rig);
-      proxies.start(1);
-      const client = clientOf(proxies);
-      const write = (payload: string): Dlsn =>
-        rig.ask((done) => client.write("s", bytes(payload), undefined, done));
-      proxies.deduplicates = first;
-      write("one");
-      let result: Error | Dlsn | undefined;
-      client.write("s", bytes("two"), undefined, (error, dlsn) => {
-        result = error ?? dlsn;
-      });
-      proxies.kill(1);
-      proxies.deduplicates = next;
-      proxies.start(2);
-      write("three");
-      expect(result).to.include(
-        first && next ? { segment: 1, entryId: 1, slot: 0 } : { code: "outcome-unknown", retry: "unknown" },
-      );
-      // The second one had reached the bookies.
-      expect(records(rig, "s", 3)).to.deep.equal(["one", "two", "three"]);
+  it("resends a record in flight to the next proxy, which stores it once", () => {
+    const rig = new StreamRig();
+    rig.run(rig.ports().store.create("s"));
+    const proxies = new Proxies(rig);
+    proxies.start(1);
+    const client = clientOf(proxies);
+    const write = (payload: string): Dlsn =>
+      rig.ask((done) => client.write("s", bytes(payload), undefined, done));
+    write("one");
+    let result: Error | Dlsn | undefined;
+    client.write("s", bytes("two"), undefined, (error, dlsn) => {
+      result = error ?? dlsn;
     });
+    proxies.kill(1);
+    proxies.start(2);
+    write("three");
+    expect(result).to.include({ segment: 1, entryId: 1, slot: 0 });
+    // The second one had reached the bookies.
+    expect(records(rig, "s", 3)).to.deep.equal(["one", "two", "three"]);
+  });
 
   it("reports why a record is waiting, until it is written", () => {
     const rig = new StreamRig();

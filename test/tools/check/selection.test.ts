@@ -1,4 +1,3 @@
-import * as fs from "node:fs";
 import { expect } from "chai";
 import { codeLines } from "#check/document-code";
 import { moduleInputs, observedInputs } from "#check/inputs";
@@ -6,7 +5,6 @@ import { mutantSample, Plan } from "#check/plan";
 import { takeNext } from "#check/schedule";
 import { decide, newPass } from "#check/selection";
 import { Tree } from "#check/tree";
-import { releaseFormats } from "#core/base/releases";
 import { projectRoot, sourcesUnder } from "../../support/sources.ts";
 
 const edit = (tree: Tree, files: Record<string, string | undefined>): Tree =>
@@ -160,19 +158,13 @@ describe("the selection of a check", () => {
     expect([...new Set(added)]).to.have.members(["interop-slow", "mutant", "backends"]);
   });
 
-  it("has soak tests only for a release, with an upgrade from the commit of each earlier one", () => {
-    const files = ["fuzz", "restart", "upgrade", "broker-upgrade"].map((name) => [
-      `test/soak/${name}.ts`,
-      "",
-    ]);
-    const changelog = fs.readFileSync(`${projectRoot}/CHANGELOG.md`, "utf8");
-    const tree = edit(base, { ...Object.fromEntries(files), "CHANGELOG.md": changelog });
+  it("has soak tests only for a release", () => {
+    const files = ["fuzz", "restart", "cluster-upgrade"].map((name) => [`test/soak/${name}.ts`, ""]);
+    const tree = edit(base, Object.fromEntries(files));
     const soaks = (level: string): string[] =>
       steps(tree, level).flatMap(({ action }) => (action.type === "soak" ? action.args.join(" ") : []));
     expect(soaks("all")).to.deep.equal([]);
-    expect(soaks("release")).to.include.members(["fuzz --short", "restart", "upgrade --from 079bbf2"]);
-    const upgrades = soaks("release").filter((args) => /--from [0-9a-f]{7,}$/.test(args));
-    expect(upgrades).to.have.length(Object.keys(releaseFormats).length);
+    expect(soaks("release")).to.include.members(["fuzz --short", "restart", "cluster-upgrade"]);
   });
 
   it("repeats a step that failed, or that passed on another version of Node.js", () => {

@@ -1,4 +1,4 @@
-import { type BrokerContext, needsUpgrade, tooManyTopics } from "../context.ts";
+import { type BrokerContext, tooManyTopics } from "../context.ts";
 import { queuesMax } from "../limits.ts";
 import { forceAttribute, responseCodes } from "../protocol/codes.ts";
 import type { Fields } from "../protocol/remoting.ts";
@@ -16,7 +16,7 @@ import {
 } from "../protocol/shapes.ts";
 import type { BrokerState } from "../state/broker-state.ts";
 import { isRefusal, refusals, type Topic, topicEntry } from "../state/entries.ts";
-import { isResize, type ResizeHazard, removesQueues, resizeHazardOf } from "../state/resize-hazards.ts";
+import { type ResizeHazard, removesQueues, resizeHazardOf } from "../state/resize-hazards.ts";
 
 /** RocketMQ's topic attributes, without the values that ask for behaviour that we do not have. */
 const allowed: ReadonlyMap<string, readonly string[]> = new Map([
@@ -100,12 +100,6 @@ function mayForce(state: BrokerState, topic: Topic): boolean {
 function refusalOf(state: BrokerState, topic: Topic): RemotingResponse | undefined {
   const current = state.topics.get(topic.name);
   if (current === undefined) return undefined;
-  // Before format 4, nothing would reject a message that is in flight to its former queue.
-  if (state.format < 4 && isResize(current, topic))
-    return refuse(
-      responseCodes.notServing,
-      `the queues of topic ${topic.name} can be changed safely once every broker of the group runs this version. ${howToForce(current, topic)}`,
-    );
   const hazard = resizeHazardOf(state, topic);
   return (
     hazard &&
@@ -122,20 +116,13 @@ export function updateTopics({ state, log }: BrokerContext, updates: readonly Fi
   // Our queue client creates one topic at a time, and must not change one that another client has just created.
   const ifAbsent = updates[0]?.["ifAbsent"] === "true";
   if (ifAbsent && topics.some(({ name }) => state.topics.has(name))) return reply(existed);
-  if (state.format === 1 && topics.some(({ order, attributes }) => (order ?? attributes) !== undefined))
-    return reply(needsUpgrade);
   if (!topics.every(({ name }) => state.admitsTopic(name))) return reply(tooManyTopics);
   for (const [at, topic] of topics.entries()) {
     const refusal = isForced[at] ? undefined : refusalOf(state, topic);
     if (refusal !== undefined) return reply(refusal);
   }
-  // Earlier releases would store the marks as a part of the topic.
   const entries = topics.map((topic, at) =>
-    topicEntry(
-      state.format < 4
-        ? topic
-        : { ...topic, ...(isForced[at] && { isForced: true }), ...(ifAbsent && { ifAbsent }) },
-    ),
+    topicEntry({ ...topic, ...(isForced[at] && { isForced: true }), ...(ifAbsent && { ifAbsent }) }),
   );
   log.append(entries, (refusal, applied) => {
     if (refusal !== undefined) return reply(refusal);

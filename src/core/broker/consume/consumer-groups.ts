@@ -1,4 +1,3 @@
-import { needsUpgrade } from "../context.ts";
 import { isBuiltInGroup, isGroupName, requests, responseCodes } from "../protocol/codes.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
@@ -21,7 +20,7 @@ export const noGroup = (group: string): RemotingResponse =>
   );
 
 /**
- * Looks up, creates and deletes consumer groups. Format 1 has no table of groups. Until the leader has filled
+ * Looks up, creates and deletes consumer groups. Format 1 had no table of groups. Until the leader has filled
  * it, a group also exists if it was imported from a RocketMQ master or has a retry topic.
  */
 export class Groups {
@@ -61,7 +60,7 @@ export class Groups {
   use(names: readonly string[]): void {
     this.complete();
     const { state, creating } = this;
-    if (!this.config.createsGroups || state.format === 1) return;
+    if (!this.config.createsGroups) return;
     const created = names
       .filter(
         (name) => !this.exists(name) && !creating.has(name) && isGroupName(name) && !isBuiltInGroup(name),
@@ -90,7 +89,7 @@ export class Groups {
 
   private complete(): void {
     const { state } = this;
-    if (state.format === 1 || state.groups.isComplete || this.isCompleting) return;
+    if (state.groups.isComplete || this.isCompleting) return;
     const groups = this.unstored().slice(0, state.groups.free);
     const last = groups.length <= batchMax && { completes: true as const };
     this.isCompleting = true;
@@ -140,7 +139,6 @@ export class Groups {
   }
 
   private write(entry: Uint8Array, reply: Reply): void {
-    if (this.state.format === 1) return reply(needsUpgrade);
     this.complete();
     this.log.append([entry], (refusal) => reply(refusal ?? {}));
   }

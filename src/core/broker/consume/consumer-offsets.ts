@@ -76,7 +76,7 @@ export class ConsumerOffsets {
   update(fields: Fields, isConsumer: boolean, reply: Respond): void {
     const { state } = this.context;
     const position = positionOf(state, fields);
-    this.commit(isConsumer && state.format >= 4 ? { ...position, isProgress: true } : position, reply);
+    this.commit(isConsumer ? { ...position, isProgress: true } : position, reply);
   }
 
   /** Commits the offset that a pull carries. The pull does not wait: the next one carries an offset again. */

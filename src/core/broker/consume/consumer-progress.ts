@@ -31,7 +31,7 @@ export function resumeOffsetOf(
   group: string,
   { topic, id, first }: Queue,
 ): number | undefined {
-  const popped = state.format >= 4 ? state.deliveries.of(group, topic) : undefined;
+  const popped = state.deliveries.of(group, topic);
   const next = popped?.next[id];
   if (next === undefined) return state.consumed(group, topic, id);
   return popped?.open.from(id, first).next().value?.offset ?? Math.max(first, next);

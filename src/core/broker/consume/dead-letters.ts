@@ -1,6 +1,6 @@
 import type { Task } from "../../base/task.ts";
 import { needsToRead } from "../access/needs.ts";
-import { type BrokerContext, needsUpgrade, noTopic } from "../context.ts";
+import { type BrokerContext, noTopic } from "../context.ts";
 import type { Sends } from "../produce/sends.ts";
 import { deadLetterTopicOf, responseCodes } from "../protocol/codes.ts";
 import { decodeMessage, type StoredMessage } from "../protocol/message.ts";
@@ -38,7 +38,6 @@ export class DeadLetters {
     const { state } = this.context;
     const receipt = receiptOf(fields, state);
     const illegal = (why: string): RemotingResponse => refuse(responseCodes.illegalMessage, why);
-    if (state.format < 4) return reply(needsUpgrade);
     if (receipt.topic !== deadLetterTopicOf(receipt.group))
       return reply(
         illegal(`only a message that was popped from ${deadLetterTopicOf(receipt.group)} can be replayed`),

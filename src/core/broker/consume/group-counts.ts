@@ -36,10 +36,6 @@ const stoppedMax = 20;
 /** Queues that one query examines, in a few milliseconds. */
 const queuesMax = 16_000;
 
-/** The limit of a group's open deliveries on one topic. */
-export const openMaxOf = ({ format, capacity }: BrokerState, unacknowledgedMax: number): number =>
-  format >= 4 ? unacknowledgedMax : capacity.inFlightMax;
-
 function countWaiting(state: BrokerState, group: string, topic: string): number {
   let waiting = 0;
   for (const { queue, pullOffset } of progressOf(state, group, topic))
@@ -59,7 +55,7 @@ function* subscriptionsOf({ readers }: BrokerState, only: string | undefined): G
 
 /** Whether a group gets no new messages of a topic until it acknowledges some. */
 function isAtLimit(state: BrokerState, group: string, topic: string, unacknowledgedMax: number): boolean {
-  return (state.deliveries.of(group, topic)?.open.size ?? 0) >= openMaxOf(state, unacknowledgedMax);
+  return (state.deliveries.of(group, topic)?.open.size ?? 0) >= unacknowledgedMax;
 }
 
 /** The counts of each group on each topic, as far as they can be computed in one turn. */
@@ -122,7 +118,7 @@ export interface StoppedGroup {
 
 /** The first groups that the limit has stopped, however many others there are. */
 export function stoppedGroupsOf(state: BrokerState, unacknowledgedMax: number): readonly StoppedGroup[] {
-  const limit = openMaxOf(state, unacknowledgedMax);
+  const limit = unacknowledgedMax;
   const stopped = [];
   for (const { group, topic } of state.deliveries.subscriptions())
     if (isAtLimit(state, group, topic, unacknowledgedMax) && countWaiting(state, group, topic) > 0)

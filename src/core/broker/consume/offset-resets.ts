@@ -1,7 +1,7 @@
 import type { Task } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
 import { queueJson } from "../admin/admin-requests.ts";
-import { type BrokerContext, needsUpgrade, noTopic } from "../context.ts";
+import { type BrokerContext, noTopic } from "../context.ts";
 import { requests, responseCodes } from "../protocol/codes.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
@@ -33,8 +33,7 @@ export class OffsetResets {
   reset(fields: Fields, reply: Reply): void {
     const { state, groups } = this.context;
     const { group = "", topic = "" } = fields;
-    if (state.format === 1) reply(needsUpgrade);
-    else if (!state.topics.has(topic)) reply(noTopic(topic));
+    if (!state.topics.has(topic)) reply(noTopic(topic));
     else if (!groups.exists(group) && !state.readers.topicsOf(group).has(topic)) reply(noGroup(group));
     else respondAfter(reply, this.resetQueues(fields, reply));
   }
@@ -115,7 +114,6 @@ export class OffsetResets {
   /** Resets one group to the first messages that another has not acknowledged. */
   clone({ srcGroup = "", destGroup: group = "", topic: only = "", offline }: Fields, reply: Reply): void {
     const { state, clients } = this.context;
-    if (state.format === 1) return reply(needsUpgrade);
     const subscribed = clients.subscriptions(srcGroup);
     const topics = [...state.readers.topicsOf(srcGroup).keys()]
       .filter((topic) => only === "" || topic === only)

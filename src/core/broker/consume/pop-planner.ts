@@ -8,7 +8,6 @@ import { type Scan, skipped } from "../state/takes.ts";
 import { nextOffset } from "../state/unfinished.ts";
 import type { Filter } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
-import { openMaxOf } from "./group-counts.ts";
 
 export interface PopPlan {
   readonly group: string;
@@ -33,7 +32,7 @@ interface Budget {
 export function* planTake(context: BrokerContext, plan: PopPlan): Task<readonly Scan[]> {
   const { state } = context;
   const { group, topic, count, firstQueue } = plan;
-  const openMax = openMaxOf(state, context.consumerSettings.unacknowledgedMax);
+  const openMax = context.consumerSettings.unacknowledgedMax;
   const free = openMax - (state.deliveries.of(group, topic)?.open.size ?? 0);
   const budget = { messages: Math.min(count, free), scan: new FilterScan(context, plan.filter) };
   const queues = state.topics.get(topic)?.readQueues ?? 0;

@@ -3,7 +3,7 @@ import { type Micros, millisecond } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { WireConnection } from "../../io/wire.ts";
 import { needsToRead } from "../access/needs.ts";
-import { type BrokerContext, needsUpgrade, noTopic, notLeader, tooManyTopics } from "../context.ts";
+import { type BrokerContext, noTopic, notLeader, tooManyTopics } from "../context.ts";
 import { type Located, orElse } from "../index/message-index.ts";
 import { aboutSubscription } from "../objects.ts";
 import type { Sends } from "../produce/sends.ts";
@@ -119,7 +119,7 @@ export class Pops {
     if (code !== requests.popMessage) {
       const receipt = receiptOf(fields, this.context.state);
       if (code === requests.ackMessage) return this.settleOrExtend(topic, receipt, reply);
-      const hasFailed = retry === "true" && this.context.state.format >= 4;
+      const hasFailed = retry === "true";
       const parking = parkedFor === undefined ? undefined : { client: parkedFor, attemptId };
       return this.settleOrExtend(
         topic,
@@ -135,8 +135,6 @@ export class Pops {
     if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
     const filter = filterOf(exp, expType);
     if (!("tags" in filter)) return reply(filter);
-    // In format 1, a take can skip messages only by their tags.
-    if (filter.sql !== undefined && this.context.state.format === 1) return reply(needsUpgrade);
     if (!this.context.state.admitsTopic(retryTopicOf(group))) return reply(tooManyTopics);
     const pending: PendingPop = {
       connection,
@@ -159,8 +157,6 @@ export class Pops {
   acknowledgeAll(fields: Fields, reply: Reply): void {
     const { state, log } = this.context;
     const { consumerGroup, topic = "", receipts = "" } = fields;
-    // The code of earlier releases, so that a client needs only one fallback.
-    if (state.format < 4) return reply({ ...needsUpgrade, code: responseCodes.unknownRequest });
     const texts = receipts.split(" ");
     const entry = acknowledgementsEntry(texts.map((extraInfo) => receiptOf({ ...fields, extraInfo }, state)));
     log.append([entry], (refusal, [applied]) => {
@@ -244,7 +240,7 @@ export class Pops {
       const unclaimed = found >= plannedMax ? countMax : found - turns.expected;
       // A take that only skips messages is needed too, but one at a time is enough.
       if (unclaimed > 0 || (scans.length > 0 && turns.claimed === 0)) {
-        const prefersNew = state.format >= 4 && turns.hasRetried && lapsed > 0;
+        const prefersNew = turns.hasRetried && lapsed > 0;
         turns.hasRetried = !prefersNew && 2 * lapsed > countMax;
         const plan = { countMax, scans, ...(prefersNew && { prefersNew }) };
         return void this.propose(pending, plan, Math.min(countMax, unclaimed));
@@ -264,14 +260,7 @@ export class Pops {
     if (turns.isRegistering || turns.claimed > 0) return;
     if (!state.topics.has(topic) || state.readers.groupsOf(topic).has(group)) return;
     turns.isRegistering = true;
-    const take = {
-      group,
-      topic,
-      countMax: 0,
-      now: this.now,
-      invisibleMs,
-      ...(state.format > 1 && { scans: [] }),
-    };
+    const take = { group, topic, countMax: 0, now: this.now, invisibleMs, scans: [] };
     // After a refusal, the next pop tries again.
     log.append([takeEntry(take)], () => {
       turns.isRegistering = false;
@@ -283,12 +272,11 @@ export class Pops {
     { countMax, scans = [], prefersNew }: Pick<Take, "countMax" | "scans" | "prefersNew">,
     expected: number,
   ): void {
-    const { state, log } = this.context;
+    const { log } = this.context;
     const { group, topic, invisibleMs, reply, filter } = pending;
     const turns = this.turnsOf(pending);
     // A take that goes to retries leaves the turn of the queues to the next one.
-    if (scans[0] !== undefined && !(turns.hasRetried && state.format >= 4))
-      turns.firstQueue = scans[0].queue + 1;
+    if (scans[0] !== undefined && !turns.hasRetried) turns.firstQueue = scans[0].queue + 1;
     turns.claimed += countMax;
     turns.expected += expected;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
@@ -299,8 +287,8 @@ export class Pops {
       now: this.now,
       invisibleMs,
       ...tags,
-      ...(state.format > 1 && { scans }),
-      ...(state.format >= 4 && { openMax: this.context.consumerSettings.unacknowledgedMax }),
+      scans,
+      openMax: this.context.consumerSettings.unacknowledgedMax,
       ...(prefersNew && { prefersNew }),
     };
     log.append(

@@ -46,15 +46,10 @@ export class PullRedirects {
     });
   }
 
-  /** A member of an earlier release would not send a consumer back, so it must get none. */
-  private get isEnabled(): boolean {
-    return this.context.state.format >= 4;
-  }
-
   /** The id under which the leader's consumers find it. With any but 0, their pulls carry no offsets to commit. */
   get ownId(): string {
     const isNew = this.context.clock.monotonic() < this.staleRoutesUntil;
-    return isNew && this.isEnabled ? this.idOf(this.host.self) : "0";
+    return isNew ? this.idOf(this.host.self) : "0";
   }
 
   private idOf(node: string): string {
@@ -76,7 +71,7 @@ export class PullRedirects {
   /** Responds to a pull that this broker cannot serve now. */
   divert(connection: WireConnection, fields: Fields, reply: Reply): void {
     // Only Apache's consumers send this field. Our own clients fetch a new route after a refusal.
-    if (fields["subVersion"] === undefined || !this.isEnabled) return reply(notLeader);
+    if (fields["subVersion"] === undefined) return reply(notLeader);
     this.held.add({ connection, fields, reply, frame: noBody, since: this.context.clock.monotonic() });
   }
 

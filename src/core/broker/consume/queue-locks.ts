@@ -52,14 +52,14 @@ export class QueueLocks {
     this.context = context;
   }
 
-  /** Call when the broker becomes the leader. */
-  open(): void {
+  /** Call when the broker becomes the leader. @param hasUpgraded whether it found a format without locks in the log. */
+  open(hasUpgraded: boolean): void {
     const { state, clock } = this.context;
     const at = clock.monotonic();
     this.leases.clear();
     this.opened = { at, position: state.position };
     // A new group has only the default topic.
-    this.uncertainUntil = state.format < 4 && state.topics.size > 1 ? at + relianceTime : 0;
+    this.uncertainUntil = hasUpgraded && state.topics.size > 1 ? at + relianceTime : 0;
   }
 
   /** @throws InvalidRequest */
@@ -84,8 +84,8 @@ export class QueueLocks {
   private leaseOf(key: string): Lease | undefined {
     const { state, clock } = this.context;
     const [grant, known] = [state.locks.grants.get(key), this.leases.get(key)];
-    if ((grant?.version ?? unlogged) === known?.version) return known;
     if (grant === undefined) return undefined;
+    if (grant.version === known?.version) return known;
     const since = grant.version <= this.opened.position ? this.opened.at : clock.monotonic();
     const lease = { ...grant, until: since + lockTime };
     this.leases.set(key, lease);
@@ -97,20 +97,18 @@ export class QueueLocks {
     return lease !== undefined && this.context.clock.monotonic() < lease.until ? lease.client : undefined;
   }
 
-  /** Renews a lock, or grants it if that needs no entry. @returns the step of an entry that grants it, if any. */
+  /** Renews a lock. @returns the step of an entry that grants it, if any. */
   private claim(client: string, key: string): readonly LockVersion[] {
     const { state, clock } = this.context;
     const now = clock.monotonic();
     const [lease, holder] = [this.leaseOf(key), this.holderOf(key)];
     if (lease !== undefined && holder === client) {
       lease.until = now + lockTime;
-      return lease.version === unlogged && state.format >= 4 ? [[key, unlogged]] : [];
+      return [];
     }
     const isFull = lease === undefined && Math.max(this.leases.size, state.locks.grants.size) >= locksMax;
     if (holder !== undefined || isFull || now < this.uncertainUntil) return [];
-    if (state.format >= 4) return [[key, lease?.version ?? unlogged]];
-    this.leases.set(key, { client, version: unlogged, until: now + lockTime });
-    return [];
+    return [[key, lease?.version ?? unlogged]];
   }
 
   private unlock(client: string, keys: readonly string[], reply: Reply): void {
@@ -119,7 +117,7 @@ export class QueueLocks {
       const lease = this.leaseOf(key);
       if (lease?.client !== client) continue;
       lease.until = 0;
-      if (lease.version !== unlogged) drops.push([key, lease.version]);
+      drops.push([key, lease.version]);
     }
     if (drops.length === 0) return reply({});
     this.context.log.append([locksEntry({ client, drops, takes: [] })], (refusal) => reply(refusal ?? {}));
@@ -131,8 +129,7 @@ export class QueueLocks {
     const now = clock.monotonic();
     if (now < this.nextSweep) return [];
     for (const key of this.leases.keys())
-      if (state.locks.grants.get(key) === undefined && this.holderOf(key) === undefined)
-        this.leases.delete(key);
+      if (state.locks.grants.get(key) === undefined) this.leases.delete(key);
     const drops: LockVersion[] = [];
     for (const [key, { client, version }] of state.locks.grants) {
       if (this.holderOf(key) !== undefined) continue;

@@ -19,7 +19,7 @@ const batchMax = 256;
 const attemptMax = 100_000_000;
 
 /**
- * Lets the consumers of each protocol continue the retries of the other, from format 4. Remoting consumers keep
+ * Lets the consumers of each protocol continue the retries of the other. Remoting consumers keep
  * theirs in the group's retry topic, and pop consumers as open deliveries.
  */
 export class RetryExchange {
@@ -50,7 +50,7 @@ export class RetryExchange {
     const { state, consumerSettings } = this.context;
     const topic = retryTopicOf(group);
     const isReadable = ((state.topics.get(topic)?.permission ?? 0) & permissions.read) !== 0;
-    if (state.format < 4 || popped === topic || !isReadable) return [];
+    if (popped === topic || !isReadable) return [];
     if ((state.deliveries.of(group, topic)?.open.size ?? 0) >= consumerSettings.unacknowledgedMax) return [];
     return state.queuesOf(topic).filter((queue) => nextOffset(state, { group, topic }, queue) < queue.end);
   }
@@ -98,7 +98,7 @@ export class RetryExchange {
   handOver(group: string, { topic, id, first }: Queue): void {
     const { state, clock } = this.context;
     // A dead letter returns to its group only by a replay.
-    if (state.format < 4 || this.busy.has(group) || topic === deadLetterTopicOf(group)) return;
+    if (this.busy.has(group) || topic === deadLetterTopicOf(group)) return;
     const due: Delivery[] = [];
     let seen = 0;
     for (const delivery of state.deliveries.of(group, topic)?.open.from(id, 0) ?? []) {

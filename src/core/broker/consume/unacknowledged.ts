@@ -17,8 +17,7 @@ export class Unacknowledged {
 
   /** @param group undefined for a consumer that keeps its own progress. */
   constructor(state: BrokerState, group: string | undefined, queue: Queue, offset: number, countMax: number) {
-    const popped =
-      state.format >= 4 && group !== undefined ? state.deliveries.of(group, queue.topic) : undefined;
+    const popped = group !== undefined ? state.deliveries.of(group, queue.topic) : undefined;
     if (popped?.open.get({ queue: queue.id, offset }) === undefined) return;
     this.end = popped.next[queue.id] ?? 0;
     for (const delivery of popped.open.from(queue.id, offset)) {
@@ -54,7 +53,7 @@ export function* poppedAttemptsOf(
   group: string,
   { topic, queue, commitLogOffset }: StoredMessage,
 ): Task<number | undefined> {
-  if (state.format < 4 || (state.deliveries.of(group, topic)?.open.size ?? 0) === 0) return undefined;
+  if ((state.deliveries.of(group, topic)?.open.size ?? 0) === 0) return undefined;
   const found = yield* index.firstWith(state.queue(topic, queue), "commitLogOffset", commitLogOffset);
   if (found?.commitLogOffset !== commitLogOffset || !retains(state.queue(topic, queue), found.offset))
     return undefined;

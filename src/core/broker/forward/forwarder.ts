@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/brand.ts";
-import { kibibyte, type Micros, millisecond, second } from "../../base/units.ts";
+import { kibibyte, type Micros, millisecond } from "../../base/units.ts";
 import { frameBytesMax } from "../../io/network.ts";
 import { ServerHealth } from "../../io/server-health.ts";
 import type { RemoteEnd } from "../../io/wire.ts";
@@ -18,8 +18,6 @@ const notForwarded = {
 
 const requestBytesMax = frameBytesMax - kibibyte;
 const redialDelay: Micros = 50 * millisecond;
-/** After the leader has rejected the channel, as earlier releases do. */
-const rejectedDelay: Micros = 5 * second;
 
 /** Takes the producers' requests that this broker cannot execute now to the leader, in order and at most once. */
 export class Forwarder {
@@ -29,15 +27,13 @@ export class Forwarder {
   private readonly queue: RequestQueue<HeldRequest>;
   private readonly contact: GroupContact;
   private link: LeaderLink | undefined;
-  /** The leaders, by term, whose channel has just closed, and those that have rejected it. */
+  /** The leaders, by term, whose channel has just closed. */
   private readonly closed: ServerHealth<number>;
-  private readonly rejecting: ServerHealth<number>;
   private isAccepting = true;
 
   constructor(host: ForwardingHost) {
     this.host = host;
     this.closed = new ServerHealth(host.clock, { memory: redialDelay });
-    this.rejecting = new ServerHealth(host.clock, { memory: rejectedDelay });
     this.contact = new GroupContact(host.clock);
     this.queue = new RequestQueue(host.clock, {
       dispatch: (request) => this.dispatch(request),
@@ -52,12 +48,6 @@ export class Forwarder {
   /** Whether the broker may execute a new request itself, without overtaking any. */
   get isBypassed(): boolean {
     return this.isAccepting && !this.isBusy && this.host.canExecute();
-  }
-
-  /** Whether the current leader accepts no forwarded requests. */
-  get isRejected(): boolean {
-    const group = this.host.group();
-    return group !== undefined && this.rejecting.hasFailed(group.term);
   }
 
   /** @throws InvalidRequest */
@@ -96,7 +86,6 @@ export class Forwarder {
       this.count += 1;
     } else if (host.canExecute())
       executeAsClient(host, request, (frame) => request.reply(decodeCommand(frame)));
-    else if (this.isRejected) request.reply(notLeader);
     else {
       if (leader !== "" && leader !== host.self && !this.closed.hasFailed(term)) this.dial(leader, term);
       return false;
@@ -112,9 +101,9 @@ export class Forwarder {
       leader,
       term,
       writable: () => this.queue.advance(),
-      closed: (returned, reason) => {
+      closed: (returned) => {
         this.link = undefined;
-        (reason === "protocol" ? this.rejecting : this.closed).failed(term);
+        this.closed.failed(term);
         this.queue.putBack(returned);
         if (this.isAccepting) this.queue.advance();
         else this.queue.refuseAll();

@@ -24,7 +24,7 @@ export const forwardedCodes: ReadonlySet<number> = new Set([
 
 /**
  * What Apache's consumers send to the id 0 of their cached route, wherever they pull. A leader executes these for
- * other members from format 4.
+ * other members.
  */
 export const forwardedConsumerCodes: ReadonlySet<number> = new Set([
   requests.updateConsumerOffset,

@@ -177,7 +177,7 @@ export class MessageIndex {
 
   private *readEntries(queue: Queue, from: number, end: number): Task<readonly Located[]> {
     const found: Located[] = [];
-    const memory = this.state.formatOne?.queues.get(queueKey(queue.topic, queue.id));
+    const memory = this.state.formerQueues?.queues.get(queueKey(queue.topic, queue.id));
     for (let offset = from; offset < end; offset++) {
       const entry = memory?.at(offset);
       if (entry === undefined) break;
@@ -210,10 +210,6 @@ export class MessageIndex {
     value: number,
   ): Task<Located | undefined> {
     if (queue.first === queue.end || queue.newest[field] < value) return undefined;
-    const memory = this.state.formatOne?.queues.get(queueKey(queue.topic, queue.id));
-    const offset = (field === "storedAt" ? memory?.offsetAt(value) : memory?.queueOffsetAt(value)) ?? -1;
-    const entry = memory?.at(offset);
-    if (entry !== undefined) return { ...entry, offset, location: entry.commitLogOffset };
     // A message that has been carried forward may have only its copy's record.
     if (queue.copies.length > 0 && (field === "storedAt" || value < this.state.expired))
       return yield* this.bisect(queue, field, value);
@@ -259,8 +255,7 @@ export class MessageIndex {
 
   /** The entry that holds a message now: its latest copy if it was carried forward, or else its own. */
   *locate(id: number, retainedFrom: number): Task<number> {
-    const { format, position } = this.state;
-    if (format < 3) return id;
+    const { position } = this.state;
     const query = { times: { from: 0, to: 0 }, before: position + 1, countMax: 1 };
     const [copy = id] = yield* this.query(() =>
       this.findKey(copyKeyOf(id), query, Math.max(id, retainedFrom)),

@@ -51,6 +51,7 @@ export class IndexRebuilder {
           : "The message index is complete.",
       );
     this.wasIncomplete = isIncomplete;
+    if (!isIncomplete) state.formerQueues = undefined;
     this.task.run();
   }
 

@@ -9,7 +9,6 @@ import { decodeMessage, messageId, propertiesOf } from "../protocol/message.ts";
 import type { BrokerLog } from "../raft-log.ts";
 import type { Sweep } from "../state/delayed-messages.ts";
 import { messageEntry, noteFor, postponeEntry } from "../state/entries.ts";
-import type { Schedule } from "../state/format-1/schedule.ts";
 
 /** Maximum messages per release. */
 const countMax = 512;
@@ -22,8 +21,6 @@ export class DelayedDelivery {
   private readonly context: BrokerContext;
   /** No message is due before this time, in milliseconds since the Unix epoch. */
   private earliest = 0;
-  /** In format 1: when a release was last postponed, by the wall clock. */
-  private postponedAt = 0;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -38,7 +35,7 @@ export class DelayedDelivery {
   }
 
   get nextDue(): number {
-    return this.context.state.formatOne?.schedule.earliest ?? this.earliest;
+    return this.earliest;
   }
 
   private get now(): number {
@@ -47,17 +44,7 @@ export class DelayedDelivery {
 
   /** Releases one batch of the messages that are due. @returns whether a batch was committed. */
   *release(): Task<boolean> {
-    const { formatOne } = this.context.state;
-    if (this.now < this.postponedAt) {
-      // The clock has been set back, so the postponed messages would wait too long.
-      formatOne?.schedule.load(formatOne.schedule.save());
-      this.postponedAt = 0;
-    }
-    if (this.nextDue > this.now) return false;
-    return yield* formatOne === undefined ? this.sweep() : this.releaseFromMemory(formatOne.schedule);
-  }
-
-  private *sweep(): Task<boolean> {
+    if (this.earliest > this.now) return false;
     const { log, state, index, releaseBytesMax } = this.context;
     const { now } = this;
     const [upTo, sequence] = [state.position, state.schedule.sweeps];
@@ -91,23 +78,6 @@ export class DelayedDelivery {
     return yield* log.commit(entries);
   }
 
-  private *releaseFromMemory(schedule: Schedule): Task<boolean> {
-    const { log, releaseBytesMax } = this.context;
-    const { now } = this;
-    const due = schedule.due(now, countMax);
-    if (due.length === 0) return false;
-    const messages = yield* this.read(due, releaseBytesMax);
-    const results = messages.map((message, at) => this.entryFor(due[at] as number, message, now));
-    const isCommitted = yield* log.commit(results.filter((result) => typeof result !== "number"));
-    // `putBack` ignores the messages that were released.
-    for (const [at, commitLogOffset] of due.entries()) {
-      const result = results[at];
-      if (typeof result === "number") this.postponedAt = now;
-      schedule.putBack(commitLogOffset, typeof result === "number" ? result : 0);
-    }
-    return isCommitted;
-  }
-
   private read(commitLogOffsets: readonly number[], bytesMax: number): ReturnType<BrokerLog["messages"]> {
     this.context.events?.emit({ action: "releases", about: commitLogOffsets.map(aboutMessage) });
     return this.context.log.messages(commitLogOffsets, bytesMax);
@@ -118,7 +88,7 @@ export class DelayedDelivery {
     commitLogOffset: number,
     bytes: Uint8Array | undefined,
     now: number,
-    sweep?: Sweep,
+    sweep: Sweep,
   ): Uint8Array | number {
     const { log, state, warn } = this.context;
     if (bytes === undefined) return now + unreadableWaitMs;
@@ -129,7 +99,7 @@ export class DelayedDelivery {
     const note = {
       ...noteFor(propertiesOf(message.properties)),
       released: commitLogOffset,
-      ...(sweep && { sweep }),
+      sweep,
     };
     const queue = state.placement.queueOfWaiting(message, { id: commitLogOffset, order: note.order });
     const entry = messageEntry({ ...message, queue, storedAt: now }, note);

@@ -17,7 +17,6 @@ import {
   defaultTopic,
   permissions,
   propertyNames,
-  proxyProducerGroups,
   requests,
   responseCodes,
   retryTopicOf,
@@ -93,7 +92,6 @@ const misplaced = refuse(
   responseCodes.notServing,
   "the message was not stored, because the topic's number of queues has just changed; send it again",
 );
-const tooManyDelayed = refuse(responseCodes.notServing, "the limit of delayed messages has been reached");
 
 interface Part {
   readonly flag: number;
@@ -218,8 +216,6 @@ export class Sends {
         const half = { ...message, sysFlag: message.sysFlag | sysFlags.prepared };
         return void bodies.push(messageEntry(half, { ...hashes, queues, ...note }));
       }
-      const refusal = this.refusalOf(known);
-      if (refusal !== undefined) return refusal;
       const due = isDeadLetter ? undefined : dueOf(known, now, this.levelsMs, this.context.delayMsMax);
       if (due !== undefined && !(due > 0))
         throw new InvalidRequest(`a message is delayed for at most ${this.context.delayMsMax} ms`);
@@ -246,8 +242,6 @@ export class Sends {
           startedAt,
         );
       }
-      if (refusal?.code === responseCodes.systemBusy && request.fields["a"] === proxyProducerGroups.former)
-        return reply({ ...refusal, code: responseCodes.notServing });
       reply(refusal ?? this.sent(message.queue, uniqueId ?? "", applied));
     };
     const origin = {
@@ -258,13 +252,6 @@ export class Sends {
       refresh: this.restamp,
     };
     this.pacer.store(topic, message.queue, { count: parts.length, origin, encode, accept, stored }, reply);
-  }
-
-  /** Refuses delayed messages once their limit is reached. */
-  private refusalOf(properties: ReadonlyMap<string, string>): RemotingResponse | undefined {
-    if (!this.context.state.admitsDelayed && dueOf(properties, this.now, this.levelsMs) !== undefined)
-      return tooManyDelayed;
-    return undefined;
   }
 
   /** The number of queues that the topic has, or would be created with. */
@@ -331,7 +318,6 @@ export class Sends {
       const delay =
         level > 0 ? delayOfLevel(this.levelsMs, level) : delayOfRetry(this.levelsMs, message.reconsumed);
       const topic = isDeadLetter ? deadLetterTopicOf(group) : retryTopicOf(group);
-      if (!isDeadLetter && !this.context.state.admitsDelayed) return reply(tooManyDelayed);
       const note = isDeadLetter
         ? {}
         : {

@@ -122,12 +122,6 @@ export const responseCodes = {
   illegalOperation: 604,
 } as const;
 
-/**
- * The producer group of the gRPC proxy's sends. Up to release 0.4 it was `former`. Those proxies report `systemBusy` as
- * a bad request, and retry `notServing`.
- */
-export const proxyProducerGroups = { current: "grpc-proxy", former: "grpc" } as const;
-
 /** The template for topics that are created automatically when a producer first writes to them. */
 export const defaultTopic = "TBW102";
 /** Apache's brokers refuse a `createTopic` request without these fields. */

@@ -62,7 +62,7 @@ const receipt = {
   consumerGroup: groupName,
   topic: name,
   extraInfo: matching(isReceipt, "a receipt, QUEUE:OFFSET:ATTEMPT"),
-  // See `ParkedLeases`. Releases up to 0.4 ignore both.
+  // See `ParkedLeases`.
   parkedFor: optional(name),
   attemptId: optional(name),
 };
@@ -169,7 +169,7 @@ const brokerRequests: RequestRules = new Map([
         maxMsgNums: int,
         invisibleTime,
         pollTime: long,
-        // A pop that can be withdrawn waits for `longPollTime` instead. Releases up to 0.4 ignore both.
+        // A pop that can be withdrawn waits for `longPollTime` instead.
         popId: optional(name),
         longPollTime: long,
         maxReconsumeTimes: int,

@@ -146,7 +146,7 @@ export class Carrier {
   /** @returns whether the search may continue. */
   private *copy(page: readonly Owed[], search: OwedMessages): Task<boolean> {
     const { state, log, events, releaseBytesMax, warn } = this.context;
-    if (state.format < (page[0]?.carried.kind === "queued" ? 5 : 3)) return this.hold(olderMember);
+    if (state.format < 5 && page[0]?.carried.kind === "queued") return this.hold(olderMember);
     const messages = yield* log.messages(
       page.map(({ location }) => location),
       releaseBytesMax,

@@ -2,7 +2,7 @@ import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
-import { expireEntry, type Trim, trimEntry } from "../state/entries.ts";
+import { type Trim, trimEntry } from "../state/entries.ts";
 import { hasMessageBefore, type Queue, type QueueStart } from "../state/queues.ts";
 import type { Carrier } from "./carrier.ts";
 import { findExpiring, isSystemTopic, queuesPerStep } from "./expiring.ts";
@@ -14,7 +14,6 @@ export function* expireMessages(context: BrokerContext, carrier: Carrier): Task<
   if (before <= state.expired) return;
   // The entry that expires a legacy master's messages also deletes their files.
   if (log.isLegacy(state.expired) && !carrier.mayDeleteLegacy(before)) return;
-  if (state.format === 1) return void (yield* log.commit([expireEntry(before)]));
   // A queue that gets a message while it is trimmed to nothing needs another pass.
   for (let trimmed = 1; trimmed !== 0;) {
     trimmed = yield* trimQueues(context, { before });

@@ -77,19 +77,13 @@ export class OwedMessages {
     const { sweeps } = state.schedule;
     const size = pageSize(pageMax);
     let page: Scheduled[] = [];
-    // Nothing is copied in format 1, so the oldest message decides.
-    if (state.formatOne !== undefined)
-      page = state.formatOne.schedule
-        .oldest((at) => this.isRetained(at))
-        .map(([message, due]) => ({ due, message, entry: message }));
-    else
-      yield* index.waiting(
-        { from: state.expired, to: state.position, retainedFrom: log.firstRetained, start },
-        () => {
-          page = [];
-          return (scheduled) => page.push(scheduled) <= size;
-        },
-      );
+    yield* index.waiting(
+      { from: state.expired, to: state.position, retainedFrom: log.firstRetained, start },
+      () => {
+        page = [];
+        return (scheduled) => page.push(scheduled) <= size;
+      },
+    );
     const old = page.slice(0, size).filter(({ message }) => message < this.before);
     const locations = yield* index.locateScheduled(old, log.firstRetained);
     this.scheduleStart = page[size];
@@ -156,7 +150,7 @@ export class OwedMessages {
     // A delivery ends only once its message has left the queue. Until then, pops read it from the delivery's copy.
     const range = rangeFrom(queue.copies, offset);
     const staysQueued = range !== undefined && range.first <= offset && range.at >= this.before;
-    if (hasLapsed && !staysQueued && (copy?.lapsedAt === until || state.format < 3)) return [];
+    if (hasLapsed && !staysQueued && copy?.lapsedAt === until) return [];
     const mayBeOld = copy === undefined && retains(queue, offset) && hasMessageBefore(queue, this.before);
     const entry = mayBeOld ? yield* this.entryAt(queue, offset) : undefined;
     const id = entry?.commitLogOffset ?? copy?.id;

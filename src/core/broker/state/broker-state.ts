@@ -112,6 +112,11 @@ export class BrokerState implements Application {
   schedule: ScheduleProgress = noProgress();
   /** Undefined once the group has upgraded to format 2. */
   formatOne: MemoryQueues | undefined;
+  /**
+   * What `formatOne` held at the upgrade. It is not replicated: it serves reads until this broker has indexed those
+   * messages, which takes minutes after a large import.
+   */
+  formerQueues: MemoryQueues | undefined;
   /** Total length of the names in `topics`. */
   private topicNameBytes = 0;
   /** Messages before this commit log offset have expired from the queues. Only an entry advances it. */
@@ -404,6 +409,7 @@ export class BrokerState implements Application {
   /** Moves the schedule to the index. The queues are there already. */
   private upgrade(): void {
     const waiting = this.formatOne?.schedule.save() ?? [];
+    this.formerQueues ??= this.formatOne;
     this.formatOne = undefined;
     for (const [message, due] of waiting) this.addToSchedule({ due, message });
   }
@@ -430,11 +436,6 @@ export class BrokerState implements Application {
   /** The number of delayed messages that are waiting. */
   get delayedCount(): number {
     return this.formatOne?.schedule.size ?? this.schedule.size;
-  }
-
-  /** As `admitsTopic`, for a delayed message. Only format 1 limits them. */
-  get admitsDelayed(): boolean {
-    return this.formatOne === undefined || this.delayedCount < this.capacity.delayedMax;
   }
 
   private putTopic(topic: Topic): void {
@@ -494,7 +495,7 @@ export class BrokerState implements Application {
     this.clientOffsets.forgetTopic(name);
     this.placement.forgetTopic(name);
     this.scheduledRetries.forgetTopic(name);
-    this.formatOne?.forgetTopic(name);
+    (this.formatOne ?? this.formerQueues)?.forgetTopic(name);
     this.expiredCounts.forget({ group: ownerOf(name) ?? noGroup, topic: name });
     for (const group of this.readers.groupsOf(name).keys())
       this.forgetReader(group, name, this.format >= 3 ? 0 : undefined);
@@ -624,6 +625,7 @@ export class BrokerState implements Application {
   restore(parts: Iterable<Uint8Array>, index = -1): void {
     const chunks = [...parts];
     this.isInitialized = true;
+    this.formerQueues = undefined;
     this.tables.clear();
     if (formatOneStart.every((byte, at) => chunks[0]?.[at] === byte)) this.restoreFormatOne(chunks);
     else {

@@ -188,17 +188,8 @@ export const acknowledgementsEntry = (receipts: readonly Receipt[]): Uint8Array 
   entry(kinds.acknowledgements, toJson(receipts));
 /** The outcome is 1 if the receipt was valid. */
 export const receiptEntry = (receipt: ReceiptChange): Uint8Array => entry(kinds.receipt, toJson(receipt));
-/**
- * Drops the messages before this commit log offset from the queues, because retention has deleted them from
- * the log. It has no effect in format 2.
- */
-export const expireEntry = (commitLogOffset: number): Uint8Array =>
-  entry(kinds.expire, toJson(commitLogOffset));
-
-/** Switches the group to format 2. */
-export const upgradeEntry: Uint8Array = entry(kinds.upgrade, noOutcome);
 /** Switches the group to format 3, from either earlier format. */
-export const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
+const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
 /** Switches the group to format 4, from any earlier format. */
 export const upgradeToFourEntry: Uint8Array = entry(kinds.upgradeToFour, noOutcome);
 /** Switches the group to format 5, from any earlier format. */

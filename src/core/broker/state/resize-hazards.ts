@@ -21,7 +21,7 @@ const isMarkedOrdered = ({ order, attributes }: Topic): boolean =>
 export const removesQueues = (from: Topic, to: Topic): boolean => to.readQueues < from.readQueues;
 
 /** Whether a change can have a hazard at all. */
-export const isResize = (from: Topic, to: Topic): boolean => removesQueues(from, to) || movesGroups(from, to);
+const isResize = (from: Topic, to: Topic): boolean => removesQueues(from, to) || movesGroups(from, to);
 
 /**
  * Brokers may find different hazards in the same state, but all or none find one. That of a removed queue comes first,

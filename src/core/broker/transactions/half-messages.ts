@@ -1,4 +1,4 @@
-import { type BrokerContext, needsUpgrade } from "../context.ts";
+import type { BrokerContext } from "../context.ts";
 import { propertyNames, responseCodes, sysFlags } from "../protocol/codes.ts";
 import { encodeMessage, joinProperties, propertiesOf, type StoredMessage } from "../protocol/message.ts";
 import { type RemotingResponse, refuse } from "../protocol/remoting-server.ts";
@@ -31,7 +31,6 @@ export function halfOf(
       responseCodes.forbidden,
       "this broker refuses transactions: rejectTransactionMessage is set",
     );
-  if (state.format < 2) return needsUpgrade;
   if (!isPlain)
     throw new InvalidRequest("a transactional message cannot be delayed, batched or sent to a retry topic");
   const { producerGroup, uniqueId, checkAfterS } = propertyNames;

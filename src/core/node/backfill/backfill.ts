@@ -1,5 +1,5 @@
 import type { GroupId, NodeId } from "../../base/brand.ts";
-import { type Entry, emptyLogEnd, endOf, type LogEnd } from "../../base/entry.ts";
+import { type Entry, endOf, type LogEnd } from "../../base/entry.ts";
 import { type Done, type Task, wait } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
@@ -21,8 +21,6 @@ export interface BackfillOptions extends TaskPorts {
   readonly bytesMax: number;
   /** The other members. */
   others(): readonly NodeId[];
-  /** Whether a member's version is known to report its holdings. */
-  reportsHoldings(node: NodeId): boolean;
   /** The entries up to here are needed neither by readers nor for a replay from the base snapshot. */
   obsoleteIndex(): number;
   mayWrite(): boolean;
@@ -117,11 +115,11 @@ export class Backfill {
     }
   }
 
-  /** The parts of our gaps that a peer has, or may have. */
+  /** The parts of our gaps that a peer has. */
   private availableAt(peer: NodeId): readonly EntryRange[] {
-    const { completeness, reportsHoldings } = this.options;
+    const { completeness } = this.options;
     const holdings = completeness.holdingsOf(peer);
-    if (holdings === undefined) return reportsHoldings(peer) ? [] : completeness.gaps;
+    if (holdings === undefined) return [];
     return subtract(completeness.gaps, holdings.gaps).filter(
       ({ after }) => after.index <= holdings.lastIndex,
     );
@@ -147,17 +145,8 @@ export class Backfill {
         entriesPerFile = run.entries.length * Math.min(countFactor, bytesMax / (run.after.pos - end.pos));
         this.requestFraction = Math.min(2 * this.requestFraction, 1);
       } else if (first < end.index) entriesPerFile = Math.min(entriesPerFile, end.index - first) / 2;
-      else return this.inferHoldings(peer, end);
+      else return;
     }
-  }
-
-  /** A release that sends no reports has one gap at most, at the start of its log. */
-  private inferHoldings(peer: NodeId, lacked: LogEnd): void {
-    const { completeness, reportsHoldings } = this.options;
-    if (reportsHoldings(peer) || completeness.holdingsOf(peer) !== undefined) return;
-    const gaps = [{ before: emptyLogEnd, after: lacked }];
-    const lastIndex = Number.MAX_SAFE_INTEGER;
-    completeness.received(peer, { start: emptyLogEnd, lastIndex, gaps });
   }
 
   /** The entries from `first` to `end`, or as many of the last as fit into a file. */

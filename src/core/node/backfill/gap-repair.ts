@@ -8,7 +8,7 @@ import { firstAndLast } from "../../storage/entry-range.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
 import type { NodeConfig } from "../config.ts";
 import type { OpenedGroup } from "../open-group.ts";
-import { type Hello, holdingsVersion } from "../peers/peer-frame.ts";
+import type { Hello } from "../peers/peer-frame.ts";
 import type { NodePorts } from "../ports.ts";
 import { FileScrubber } from "../repair/file-scrubber.ts";
 import type { SnapshotTransfer } from "../snapshot/snapshot-transfer.ts";
@@ -67,7 +67,6 @@ export class GapRepair {
       ...options,
       clock,
       completeness: this.completeness,
-      reportsHoldings: (node: NodeId) => (latestHello(node)?.versionHigh ?? 0) >= holdingsVersion,
     };
     this.backfill = new Backfill({
       ...shared,

@@ -20,7 +20,6 @@ export interface GapRequestOptions {
   /** Whether a member has responded to this leader within an election timeout. */
   isLive(node: NodeId): boolean;
   /** Whether a member's version is known to report its holdings. */
-  reportsHoldings(node: NodeId): boolean;
   /** Appends a configuration entry. Calls `done` once it is applied. */
   propose(content: EntryContent, done: (error: Error | undefined) => void): void;
 }
@@ -55,21 +54,17 @@ export function* checkRemoval(
   node: NodeId,
   voters: readonly NodeId[],
 ): Task<void> {
-  const { completeness, isLive, reportsHoldings } = options;
+  const { completeness, isLive } = options;
   if (!completeness.mayHaveGaps) return;
   const reports = yield* survey(options);
   const staying = voters.filter((voter) => voter !== node);
-  const silent = staying.find((voter) => !reports.get(voter) && isLive(voter) && reportsHoldings(voter));
+  const silent = staying.find((voter) => !reports.get(voter) && isLive(voter));
   if (silent !== undefined)
     throw new LogError("unavailable", `${silent} has not reported which entries it has`);
-  // A member of release 0.4 or earlier cannot report a gap.
-  const complete = { ...completeness.holdings, gaps: [] };
   const lacking = endangeredBy({
     startIndex: completeness.start.index,
     leaving: reports.get(node),
-    staying: new Map(
-      staying.map((voter) => [voter, reports.get(voter) ?? (isLive(voter) ? complete : undefined)]),
-    ),
+    staying: new Map(staying.map((voter) => [voter, reports.get(voter)])),
     lost: completeness.lost,
   });
   if (lacking === undefined) return;

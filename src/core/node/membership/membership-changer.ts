@@ -75,8 +75,7 @@ function isFromObserver({ from, voters }: Hello): boolean {
 /**
  * Runs membership changes on the leader, one at a time. It promotes a learner to voter once it has caught up,
  * demotes a voter that is configured as an observer, and adds and removes nodes on request (dissertation §4.1,
- * §4.2.1). Membership entries need format version 2, so the first one waits until every member has announced
- * support for it.
+ * §4.2.1). Membership entries need format version 2, so the group switches to it before the first one.
  */
 export class MembershipChanger {
   private readonly options: MembershipChangerOptions;
@@ -218,32 +217,8 @@ export class MembershipChanger {
         node === self ? identities.directoryId : (identities.latestHello(node)?.directoryId ?? "");
       const ackedIndex = node === self ? view.lastIndex : (view.progress(node)?.lastAckedIndex ?? -1);
       const lag = isLeader && ackedIndex >= 0 ? view.lastIndex - ackedIndex : -1;
-      const out = member.directory === answers ? "" : "its directory is not a voter";
-      const reason = isLeader ? whyNoVote(membersView, member) : this.reportsStatus ? out : "";
-      return { ...member, answers, lag, reason: reason === "" ? "" : (this.upgradeHint() ?? reason) };
+      return { ...member, answers, lag, reason: isLeader ? whyNoVote(membersView, member) : "" };
     });
-  }
-
-  /** Names the nodes that must be upgraded before the membership can change; undefined if there are none. */
-  private upgradeHint(): string | undefined {
-    const { self, identities } = this.options;
-    const older = this.members().filter(({ node }) =>
-      node === self ? identities.formatMax < trimmedFormatVersion : this.runsOlderVersion(node),
-    );
-    if (older.length === 0 || this.options.groupFormat() >= trimmedFormatVersion) return undefined;
-    const names = older.map(({ node }) => node).join(", ");
-    return `membership changes need a newer version on every node, without compatibleWith=0.1: upgrade ${names}`;
-  }
-
-  private runsOlderVersion(node: NodeId | ""): boolean {
-    const hello = node === "" ? undefined : this.options.identities.latestHello(node);
-    return hello !== undefined && hello.versionHigh < trimmedFormatVersion;
-  }
-
-  /** Whether this node reports the members' status: as the leader, or because the leader's version cannot. */
-  get reportsStatus(): boolean {
-    const { role, leader } = this.options.view;
-    return role === "leader" || (this.runsOlderVersion(leader) && this.options.identities.isVoter);
   }
 
   /** Applies an operator's change, and reports the members once it is committed. */
@@ -281,16 +256,9 @@ export class MembershipChanger {
 
   /** Why this node cannot make the change; undefined if it can. */
   private refusalOf(change: MembersChange): Refusal | undefined {
-    const { isLeader, identities, groupFormat, observers } = this.options;
+    const { isLeader, observers } = this.options;
     if (this.stopped) return { code: "stopping", why: "the node is stopping" };
-    const upgradeHint = this.reportsStatus ? this.upgradeHint() : undefined;
-    if (upgradeHint !== undefined) return { code: "wrong-version", why: upgradeHint };
     if (!isLeader()) return { code: "not-leader", why: "only the leader changes the membership" };
-    if (groupFormat() < trimmedFormatVersion && !identities.allSupport(trimmedFormatVersion))
-      return {
-        code: "unavailable",
-        why: "not all members have confirmed that they support membership changes",
-      };
     if (change.kind === "remove" && observers.some(({ node }) => node === change.node)) {
       const cause = `the leader's configuration lists ${change.node} as an observer, so it would be added again`;
       return {

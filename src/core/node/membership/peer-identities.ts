@@ -1,7 +1,8 @@
 import { assert } from "../../base/assert.ts";
 import type { GroupId, NodeId } from "../../base/brand.ts";
 import { entryBodyBytesMax } from "../../base/entry.ts";
-import { type Release, releaseFormats } from "../../base/releases.ts";
+import { previousRelease, type Release, upgradeAdvice } from "../../base/releases.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import { isFull } from "../../io/disk.ts";
 import type { Address } from "../../io/network.ts";
@@ -14,6 +15,9 @@ import type { LogStore, Meta } from "../../storage/log-store.ts";
 import { formatVersionHighest, type Hello, peerVersionLowest, type Refusal } from "../peers/peer-frame.ts";
 import { bootstrapStep } from "./bootstrap.ts";
 import { DuplicateNodeDetector } from "./duplicate-node-detector.ts";
+
+/** A running member that this node can reach has exchanged hellos with it after this long. */
+const helloTimeout: Micros = 3 * second;
 
 export interface PeerIdentitiesOptions {
   readonly self: NodeId;
@@ -71,6 +75,9 @@ export class PeerIdentities {
   private identity: Identity;
   private meta: Meta;
   private readonly heardFrom = new Map<NodeId, Hello>();
+  /** Members whose latest hello was refused for its version. While there are any, the group keeps its format. */
+  private readonly outdated = new Set<NodeId>();
+  private readonly openedAt: Micros;
   private readonly pins = new Map<NodeId, string>();
   /** Peers whose votes count. A pin must be durable first. */
   private readonly counted = new Set<NodeId>();
@@ -88,6 +95,7 @@ export class PeerIdentities {
     const kept = options.identity.voters.length === 0;
     this.identity = kept ? options.identity : { ...options.identity, voters: options.voters };
     this.meta = options.meta;
+    this.openedAt = options.clock.monotonic();
     this.duplicates = new DuplicateNodeDetector(options.clock);
     for (const peer of options.meta.peers) this.pins.set(peer.node, peer.directoryId);
   }
@@ -136,22 +144,26 @@ export class PeerIdentities {
    * leaders of every version hold back. A hold that comes after the switch must not lock the node out of its group.
    */
   get formatMax(): number {
-    const { compatibleWith } = this.options;
-    if (compatibleWith === undefined) return formatVersionHighest;
+    if (this.options.compatibleWith === undefined) return formatVersionHighest;
     const adopted = [...this.heardFrom.values()].map(({ versionLow }) => versionLow);
-    return Math.max(releaseFormats[compatibleWith], this.format, ...adopted);
+    return Math.max(previousRelease.format, this.format, ...adopted);
   }
 
-  /** Whether this node, and every other member's latest hello, announces support for a version. */
+  /**
+   * Whether every member reads a format. A member that is down counts as one of the previous release, because an older
+   * one is refused when it returns. So a majority can serve after a stopped cluster has been upgraded.
+   */
   allSupport(version: number): boolean {
-    if (this.formatMax < version) return false;
-    return this.others.every((other) => (this.heardFrom.get(other)?.versionHigh ?? 0) >= version);
+    const presumed =
+      this.options.clock.monotonic() - this.openedAt < helloTimeout ? 0 : previousRelease.format;
+    const formatOf = (node: NodeId): number =>
+      this.outdated.has(node) ? 0 : (this.heardFrom.get(node)?.versionHigh ?? presumed);
+    return this.formatMax >= version && this.others.every((other) => formatOf(other) >= version);
   }
 
-  /** The other members with which this node can use a version. */
-  supporting(version: number): readonly NodeId[] {
-    if (this.formatMax < version) return [];
-    return this.others.filter((other) => (this.heardFrom.get(other)?.versionHigh ?? 0) >= version);
+  /** The other members that have responded since the last restart. */
+  greeted(): readonly NodeId[] {
+    return this.others.filter((other) => this.heardFrom.has(other));
   }
 
   /** A member's latest hello. */
@@ -209,8 +221,10 @@ export class PeerIdentities {
   }
 
   heard(hello: Hello): Refusal | undefined {
+    if (hello.versionHigh < previousRelease.format) return this.refuseOutdated(hello);
     const refusal = this.refusal(hello);
     if (refusal !== undefined) return refusal;
+    this.outdated.delete(hello.from);
     const before = this.heardFrom.get(hello.from);
     // A late hello from the same directory must not roll its stage back.
     const late = before?.directoryId === hello.directoryId && order[hello.stage] < order[before.stage];
@@ -224,6 +238,15 @@ export class PeerIdentities {
     if (this.stage !== "active") this.advance();
     if (this.stage === "active" || this.options.log.members !== undefined) this.updatePeerTrust(hello);
     return undefined;
+  }
+
+  private refuseOutdated({ from, cluster }: Hello): Refusal {
+    if (cluster === this.cluster && this.others.includes(from)) this.outdated.add(from);
+    const cause = `${from} runs a version before ${previousRelease.name}, or has compatibleWith set to one`;
+    return {
+      code: "wrong-version",
+      message: `${cause}, and ${this.options.self} cannot run beside it. ${upgradeAdvice}`,
+    };
   }
 
   private refusal(hello: Hello): Refusal | undefined {

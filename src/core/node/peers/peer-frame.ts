@@ -14,14 +14,6 @@ export const peerVersionLowest = 1;
  * has upgraded to a format, peers that do not support it are rejected. The frame format is the same.
  */
 export const formatVersionHighest: number = strictProgramFormatVersion;
-/** A node that announces this version accepts session tokens. They need no switch of the group's format. */
-export const sessionTokenVersion = 5;
-/** A node that announces this version accepts `ages` frames. They need no switch of the group's format. */
-export const agesVersion = 6;
-/** A node that announces this version responds to a request for its holdings. */
-export const holdingsVersion = 6;
-/** A node that announces this version accepts `program` frames. */
-export const programVersion = 7;
 const votersMax = 16;
 const addressBytesMax = 256;
 
@@ -71,9 +63,7 @@ export type FrameType = keyof typeof frameTypes;
 const typeNames: (FrameType | undefined)[] = [];
 for (const [name, number] of Object.entries(frameTypes)) typeNames[number] = name as FrameType;
 
-/**
- * The frames that follow the handshake. Those of snapshots are sent only once all members support trimmed logs.
- */
+/** The frames that follow the handshake. */
 export type GroupFrameType = Exclude<FrameType, "hello" | "welcome" | "refuse">;
 
 export function beginFrame(writer: ByteWriter, type: FrameType, group: GroupId): ByteWriter {
@@ -108,7 +98,6 @@ export function encodeHello(type: "hello" | "welcome", group: GroupId, hello: He
   for (const voter of hello.voters) scratch.ascii(voter);
   scratch.u8(hello.peers.length);
   for (const peer of hello.peers) scratch.ascii(peer.node).ascii(peer.directoryId);
-  // Versions that do not know this field never talk to such a group.
   if (hello.listed !== undefined) scratch.index(hello.listed.index).ascii(hello.listed.address);
   return scratch.finish();
 }

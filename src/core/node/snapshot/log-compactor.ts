@@ -40,7 +40,7 @@ export interface LogCompactorOptions {
   startMoved(before: LogEnd): void;
   /** The directory's format version. */
   format(): number;
-  /** Whether all other members have announced support for a format version. */
+  /** Whether every member reads a format version. */
   allSupport(version: number): boolean;
   /** Saves the directory's format version. Calls `refused` if the disk is full. */
   saveFormat(version: number, refused: () => void): void;
@@ -64,7 +64,7 @@ const trimRequestsMax = 1_024;
 /**
  * Takes snapshots and deletes the log's oldest entries. This order keeps every node able to restart and to
  * catch up others:
- * 1. All members announce support for the new format, and a committed entry switches the group to it.
+ * 1. A committed entry switches the group to a format that may be trimmed.
  * 2. A snapshot marker (a `point` entry) makes every node write its state as of that entry.
  * 3. Once the leader's snapshot is synced and retention allows it, a `start` entry moves the log's start past
  *    the marker.
@@ -209,19 +209,13 @@ export class LogCompactor {
       if (this.stopped) throw errorOf("stopping", "the node is stopping");
       if (!this.options.isReadyLeader()) throw errorOf("not-leader", "only the leader moves the log's start");
       const { start, format } = commitLog;
-      if (format < trimmedFormatVersion && !this.options.allSupport(trimmedFormatVersion))
-        throw errorOf(
-          "unavailable",
-          "not all members have confirmed that they support trimmed logs: one is down, runs version 0.1, or has compatibleWith=0.1",
-        );
       const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;
       const snapshot = store.snapshots.all.findLast(({ end }) => end.index < before);
       // With a snapshot at or after the index, another one would serve neither this trim nor the next.
       if (stage === "started" && store.snapshots.all.some(({ end }) => end.index >= before))
         stage = "needs-no-snapshot";
-      if (format < trimmedFormatVersion) {
-        if (!this.proposing) this.propose({ kind: "format", version: trimmedFormatVersion });
-      } else if (start.index + 1 >= before && this.options.format() >= trimmedFormatVersion) {
+      if (format < trimmedFormatVersion) this.proposeFormat(trimmedFormatVersion);
+      else if (start.index + 1 >= before && this.options.format() >= trimmedFormatVersion) {
         // Nothing is left to delete, so the snapshot that another trim may be writing does not matter.
         return start.index + 1;
       } else if (ready && snapshot !== undefined && snapshot.end.index > start.index) {

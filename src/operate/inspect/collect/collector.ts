@@ -101,8 +101,7 @@ export class Collector {
     ]);
     const answers = [...seeded.filter(isResponse), ...remembered];
     const ofBrokers = answers.filter(
-      ({ protocol, report, failure }) =>
-        protocol === "name-server" || (report ?? failure?.observation)?.role.startsWith("broker") === true,
+      ({ protocol, report }) => protocol === "name-server" || report?.role.startsWith("broker") === true,
     );
     const [logs, streams, brokers] = await Promise.all([
       this.groupsOf("log", answers, seeded),
@@ -197,17 +196,18 @@ export class Collector {
     if (all.some(({ clusterId }) => clusterId !== undefined)) return all;
     // Servers without a report do not list their members, so the given addresses count, also those that are down.
     const protocol = role === "log" ? "grpc" : role;
-    const given = seeded.filter(
-      (answer) =>
-        answer.protocol === protocol &&
-        answer.failure !== undefined &&
-        (answer.failure.observation?.role ?? role) === role,
-    );
+    const given = seeded.filter((answer) => answer.protocol === protocol && answer.failure !== undefined);
     if (!given.some(isResponse)) return all;
-    const servers = given.map(({ address, failure }): RaftServer => {
-      const node = failure?.observation?.node ?? address;
-      return { role, name: node, node, addresses: [address], membership: "voter", failure };
-    });
+    const servers = given.map(
+      ({ address, failure }): RaftServer => ({
+        role,
+        name: address,
+        node: address,
+        addresses: [address],
+        membership: "voter",
+        failure,
+      }),
+    );
     return [{ role, name: role, servers }];
   }
 

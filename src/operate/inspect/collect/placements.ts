@@ -7,12 +7,9 @@ import { findForRepair } from "../../../core/ledger/repair/unreadable.ts";
 import { promisedTask } from "../../../prod/platform/process/promised.ts";
 import { awaited } from "../../../prod/servers/bookie/cluster-tools.ts";
 import type { Placement } from "../snapshot.ts";
-import { type CopySources, checkCopies } from "./copy-check.ts";
 import type { MetadataSession } from "./metadata-session.ts";
 
 const readsInFlightMax = 500;
-/** Each may open a connection to a bookie. */
-const checksInFlightMax = 64;
 
 /** Unlike `readLayout`, this never writes. */
 export async function openStore(session: MetadataSession, root: string): Promise<LedgerStore> {
@@ -22,25 +19,18 @@ export async function openStore(session: MetadataSession, root: string): Promise
 }
 
 /** Reads the metadata of every ledger. @throws if any is unreadable: its bookies would be unknown. */
-export async function readPlacements(
-  session: MetadataSession,
-  root: string,
-  sources?: CopySources,
-): Promise<readonly Placement[]> {
+export async function readPlacements(session: MetadataSession, root: string): Promise<readonly Placement[]> {
   const store = await openStore(session, root);
   const audited = await session.run(auditedUpTo(session.port, root));
   const placements = new Map<string, Placement>();
-  const note = async (ledgerId: bigint, ledger: VersionedMetadata): Promise<void> => {
-    const { metadata, modifiedIn } = ledger;
+  const note = (ledgerId: bigint, { metadata, modifiedIn }: VersionedMetadata): void => {
     const { ensembleSize, writeQuorumSize, ackQuorumSize, fragments } = metadata;
     const isClosed = metadata.state === "CLOSED";
     if (isClosed && metadata.lastEntryId < 0) return;
     const settled = isClosed && modifiedIn !== undefined && modifiedIn <= audited ? "audited" : "settled";
     for (const [at, { bookies }] of fragments.entries()) {
-      const { doubtful = [], isComplete = false } =
-        sources === undefined ? {} : await checkCopies(sources, ledgerId, ledger, at);
-      const state = !isClosed && at === fragments.length - 1 ? "open" : isComplete ? "audited" : settled;
-      const key = [state, writeQuorumSize, ackQuorumSize, ...bookies, "/", ...doubtful].join(" ");
+      const state = !isClosed && at === fragments.length - 1 ? "open" : settled;
+      const key = [state, writeQuorumSize, ackQuorumSize, ...bookies].join(" ");
       if (placements.has(key)) continue;
       placements.set(key, {
         ensembleSize,
@@ -48,19 +38,17 @@ export async function readPlacements(
         ackQuorumSize,
         bookies,
         state,
-        doubtful,
         ledgerId: `${ledgerId}`,
       });
     }
   };
   const read = async (ledgerId: bigint): Promise<void> => {
     const found = await session.run(findForRepair(store, ledgerId));
-    if (found !== undefined) await note(ledgerId, found);
+    if (found !== undefined) note(ledgerId, found);
   };
-  const width = sources === undefined ? readsInFlightMax : checksInFlightMax;
   function* readAll(ids: readonly bigint[]): Task<void> {
-    for (let at = 0; at < ids.length; at += width)
-      yield* awaited(Promise.all(ids.slice(at, at + width).map(read)).then(() => undefined));
+    for (let at = 0; at < ids.length; at += readsInFlightMax)
+      yield* awaited(Promise.all(ids.slice(at, at + readsInFlightMax).map(read)).then(() => undefined));
   }
   await promisedTask(store.list(readAll));
   return [...placements.values()];

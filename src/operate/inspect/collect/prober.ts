@@ -37,7 +37,6 @@ import {
 } from "../../../prod/runtime/status/report.ts";
 import type { Cluster } from "../../../prod/servers/broker/admin-responses.ts";
 import { canonical, type Failure, type RegisteredBroker } from "../snapshot.ts";
-import { observed, observeGrpc, observeMetadata } from "./observations.ts";
 
 /** How a server is asked. Log nodes, peer ports and both kinds of proxy speak `grpc`. */
 export type Protocol = "grpc" | "metadata" | "bookie" | "broker" | "name-server";
@@ -76,7 +75,6 @@ export class Prober {
   private readonly context: TlsContext | undefined;
   /** The addresses that have given a report. */
   private readonly reporting = new Set<string>();
-  private readonly raftGroups = new Set<string>();
   private readonly answers = new Map<string, Promise<Answer>>();
 
   constructor(credentials: Credentials, timeoutMs: number) {
@@ -110,7 +108,6 @@ export class Prober {
       if (result.failure?.kind === "refused" && this.reporting.delete(address))
         result = await this.request(protocol, to);
       if (result.report !== undefined) this.reporting.add(address);
-      if (result.report?.raft !== undefined) this.raftGroups.add(result.report.raft.group);
       return { protocol, address, ...result };
     } catch (error) {
       if (!(error instanceof LogError || error instanceof SyntaxError)) throw error;
@@ -132,7 +129,6 @@ export class Prober {
     switch (protocol) {
       case "grpc": {
         const response = await callGrpc(to, reportPath);
-        if (response === noReport) return await observeGrpc(to, this.raftGroups);
         return "kind" in response ? { failure: response } : resultOf(decoder.decode(response));
       }
       case "metadata":
@@ -143,19 +139,12 @@ export class Prober {
         const response = await this.remoting(to, requests.getBrokerRuntimeInfo);
         if ("kind" in response) return { failure: response };
         const found = looseJson<{ table?: { [name: string]: string } } | null>(decoder.decode(response.body));
-        const { [reportField]: report, delayedMessages, brokerActive } = found?.table ?? {};
-        // Apache's brokers do not have that field.
-        if (report !== undefined || delayedMessages === undefined) return resultOf(report);
-        return { failure: observed({ role: "broker", isLeader: brokerActive === "true" }) };
+        return resultOf(found?.table?.[reportField]);
       }
       case "name-server": {
         const response = await this.remoting(to, requests.getClusterInfo);
         if ("kind" in response) return { failure: response };
-        const [report, brokers] = [response.fields[reportField], brokersIn(response.body)];
-        // Apache's name servers know this request.
-        if (report === undefined && (await this.remoting(to, requests.getNameServerConfig)) === otherProtocol)
-          return { failure: observed({ role: "name-server" }), brokers };
-        return { ...resultOf(report), brokers };
+        return { ...resultOf(response.fields[reportField]), brokers: brokersIn(response.body) };
       }
     }
   }
@@ -194,7 +183,7 @@ async function askMetadata(to: Exchange): Promise<Result> {
   // Other ZooKeeper servers close the connection on a word that they do not know.
   const summary = await sendWord(to, "srvr");
   const text = "kind" in summary ? "" : decoder.decode(summary);
-  return /zookeeper/i.test(text) ? { failure: await observeMetadata(to, text) } : result;
+  return /zookeeper/i.test(text) ? { failure: noReport } : result;
 }
 
 async function callBookie(to: Exchange, request: OutgoingRequest): Promise<BookieResponse | Failure> {

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { joinAddress } from "../../../prod/platform/process/address.ts";
-import { noReport, otherServer } from "../../../prod/runtime/status/exchange.ts";
+import { otherServer } from "../../../prod/runtime/status/exchange.ts";
 import type { RaftMember, RaftReport } from "../../../prod/runtime/status/report.ts";
 import {
   canonical,
@@ -146,30 +146,7 @@ class GroupSurvey {
       .map(({ address }) => address);
     const isTaken = (address: string): boolean =>
       [...this.found].some(([node, answer]) => node !== member.node && answer.address === address);
-    const observed = this.observedClientPort(member)?.address;
-    return [
-      ...(observed === undefined ? [] : [observed]),
-      ...registered,
-      ...earlier.slice(0, -1),
-      ...told,
-    ].filter((address) => !isTaken(address));
-  }
-
-  /** The answer from the client port of a member of release 0.2, unless several could be its. */
-  private observedClientPort({ node, address: peerAddress }: RaftMember): Answer | undefined {
-    const registered = this.answers
-      .flatMap(({ brokers = [] }) => brokers)
-      .filter(({ group }) => group === this.name);
-    const candidates = this.answers.filter(({ address, failure }) => {
-      const { role, node: own, isLeader } = failure?.observation ?? {};
-      if (role !== this.role) return false;
-      if (role === "metadata") return own === node;
-      const broker = registered.find((candidate) => candidate.address === address);
-      return broker !== undefined && node === (isLeader === true ? this.roster.leader : broker.node);
-    });
-    const onItsHost = candidates.filter(({ address }) => hostOf(address) === hostOf(peerAddress));
-    const closest = onItsHost.length > 0 ? onItsHost : candidates;
-    return new Set(closest.map(({ address }) => canonical(address))).size === 1 ? closest[0] : undefined;
+    return [...registered, ...earlier.slice(0, -1), ...told].filter((address) => !isTaken(address));
   }
 
   private async find(member: RaftMember): Promise<void> {
@@ -192,11 +169,9 @@ class GroupSurvey {
       );
       this.found.set(member.node, await Promise.any(mine));
     } catch {
-      // Where the peer port can be asked, its answer decides.
-      const observed = prober.mayAskPeerPorts ? undefined : this.observedClientPort(member)?.failure;
       const answers = await Promise.all(asked);
       const rivals = [...answers, ...this.answers].map((answer) => this.asRival(answer, member));
-      this.failures.set(member.node, rivals.find(Boolean) ?? observed ?? failureAmong(answers, role));
+      this.failures.set(member.node, rivals.find(Boolean) ?? failureAmong(answers, role));
     }
   }
 
@@ -276,8 +251,7 @@ function failureAmong(answers: readonly Answer[], role: RaftRole): Failure {
   const failures = answers.flatMap(({ failure }) => failure ?? []);
   for (const kind of ["no-report", "silent", "refused", "down"]) {
     const found = failures.find((failure) => failure.kind === kind);
-    // An observation may be that of another server.
-    if (found !== undefined) return found.observation === undefined ? found : noReport;
+    if (found !== undefined) return found;
   }
   const advice = role === "metadata" ? "list it in --metadata" : "it is not registered with a name server";
   return { kind: "silent", why: `its client port is not known: ${advice}` };

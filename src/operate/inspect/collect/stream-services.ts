@@ -13,13 +13,10 @@ import {
   type BookieCluster,
   bookiesOf,
   type Gap,
-  isObserved,
   type Namespace,
   type Server,
 } from "../snapshot.ts";
-import type { CopySources } from "./copy-check.ts";
 import { MetadataSession } from "./metadata-session.ts";
-import { observed } from "./observations.ts";
 import { readLatestQuorums, readPlacements } from "./placements.ts";
 import { type Answer, onlyFrom, type Prober } from "./prober.ts";
 import { searchTree, type TreeLayout } from "./tree-search.ts";
@@ -75,44 +72,9 @@ export class StreamServices {
     }
     const parts = await this.probe(this.last);
     const bookieClusters = await Promise.all(
-      parts.bookieClusters.map(async (cluster) =>
-        this.withLatestQuorums(await this.withObservations(cluster), parts),
-      ),
+      parts.bookieClusters.map((cluster) => this.withLatestQuorums(cluster, parts)),
     );
     return { ...parts, bookieClusters };
-  }
-
-  /** A bookie that responds without a report is of release 0.2 if it has rewritten its cookie, which Apache's never do. */
-  private async withObservations(cluster: BookieCluster): Promise<BookieCluster> {
-    const observe = async (bookie: Bookie): Promise<Bookie> => {
-      if (bookie.failure?.kind !== "no-report") return bookie;
-      const cookie = await this.session
-        ?.stat(`${cluster.root}/cookies/${bookie.name}`)
-        .catch((error: unknown) => void commandFaultOf(error));
-      return (cookie?.version ?? 0) > 0 ? { ...bookie, failure: observed({ role: "bookie" }) } : bookie;
-    };
-    return { ...cluster, servers: await Promise.all(cluster.servers.map(observe)) };
-  }
-
-  private async copySources(
-    session: MetadataSession,
-    { root, servers }: BookieCluster,
-  ): Promise<CopySources | undefined> {
-    if (!servers.some(isObserved)) return undefined;
-    const cookieZxids = new Map<string, bigint>();
-    for (const { name } of servers) {
-      const cookie = await session.stat(`${root}/cookies/${name}`);
-      if (cookie !== undefined) cookieZxids.set(name, cookie.createdIn);
-    }
-    const listEntries: CopySources["listEntries"] = async (bookie, ledgerId) => {
-      const address = servers.find(({ name }) => name === bookie)?.addresses[0];
-      if (address === undefined) return undefined;
-      const response = await this.prober.callBookie(address, { type: "list-entries", ledgerId });
-      return "kind" in response || response.type !== "list-entries" || response.status !== "EOK"
-        ? undefined
-        : response.availability;
-    };
-    return { cookieZxids, listEntries };
   }
 
   /** Without write proxies, only the ledgers show how many bookies the clients need. */
@@ -137,9 +99,7 @@ export class StreamServices {
   async withPlacements(cluster: BookieCluster): Promise<BookieCluster> {
     const { session } = this;
     if (session?.servers !== cluster.metadata) return cluster;
-    const read = this.copySources(session, cluster).then((sources) =>
-      readPlacements(session, cluster.root, sources),
-    );
+    const read = readPlacements(session, cluster.root);
     return { ...cluster, placements: await read.catch((error: unknown) => commandFaultOf(error).message) };
   }
 
@@ -195,14 +155,12 @@ export class StreamServices {
         (await session.run(readBookie(session.port, root, name)))?.address ??
         earlier?.find((bookie) => bookie.name === name)?.addresses[0] ??
         (/:\d+$/.test(name) ? name : undefined);
-      const registered = await session.stat(`${root}/available/${name}`);
       return {
         role: "bookie",
         name,
         addresses: address === undefined ? [] : [address],
         registration: writable.includes(name) ? "writable" : readOnly.includes(name) ? "read-only" : "absent",
         isDecommissioning: leaving.includes(name),
-        writableForMs: registered && Date.now() - registered.createdAt,
       };
     };
     const names = [...new Set([...writable, ...readOnly, ...enrolled])].sort();

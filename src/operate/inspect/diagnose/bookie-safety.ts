@@ -1,18 +1,8 @@
 import { arrangeEnsemble, hasAckQuorums } from "../../../core/ledger/client/placement.ts";
 import { type Quorums, writeSet } from "../../../core/ledger/client/schedule.ts";
-import {
-  type Bookie,
-  type BookieCluster,
-  isObserved,
-  type Placement,
-  type Server,
-  serverVersion,
-} from "../snapshot.ts";
+import type { Bookie, BookieCluster, Placement, Server } from "../snapshot.ts";
 import { isWritable, underReplicated, unfitBookie } from "./condition.ts";
 import { called, counted } from "./wording.ts";
-
-/** Writers look for a returned bookie every 2 s. Those of 0.2 and 0.3 may stop looking once a second bookie is gone. */
-const rejoinTimeMs = 4_000;
 
 /** Whether a write proxy can form an ensemble. It may include absent bookies, but never lowers its quorums. */
 export function canStartSegments(quorums: Quorums, writable: number, enrolled: number): boolean {
@@ -44,8 +34,7 @@ export function* bookieObstacles(
   const others = servers.filter((bookie) => !stopping.has(bookie));
   for (const bookie of leaving.filter(({ isDecommissioning }) => isDecommissioning))
     yield `${called(bookie)} is being decommissioned, and its entries are still being copied.`;
-  // An auditor of release 0.2 publishes no result. The placements then name the doubtful copies.
-  const lacking = underReplicated(servers) ?? (servers.some(isObserved) ? 0 : undefined);
+  const lacking = underReplicated(servers);
   if (lacking === undefined)
     return yield `It is not known yet whether all ledgers of ${root} have their copies.`;
   if (lacking > 0)
@@ -56,12 +45,8 @@ export function* bookieObstacles(
   if (failing.length > 0) return;
   const writable = new Set(others.filter(isWritable).map(({ name }) => name));
   if (writable.size === 0) return yield `No other bookie of ${root} is writable.`;
-  if (proxies.some((proxy) => ["0.2", "0.3"].includes(serverVersion(proxy) ?? "")))
-    for (const bookie of others)
-      if (Math.abs(bookie.writableForMs ?? rejoinTimeMs) < rejoinTimeMs)
-        yield `${called(bookie)} has just returned, and write proxies before 0.4 may not use it yet.`;
   const candidates = segmentCandidates(servers);
-  for (const { report } of proxies.filter((proxy) => !isObserved(proxy))) {
+  for (const { report } of proxies) {
     const { quorums, unreachable = [] } = report ?? {};
     const usable = [...writable].filter((name) => !unreachable.includes(name)).length;
     if (quorums === undefined) yield "The quorums of a write proxy are not known.";
@@ -83,12 +68,13 @@ function placementObstacle(
   readable: ReadonlySet<string>,
   writable: ReadonlySet<string>,
 ): string | undefined {
-  const { bookies, state, ledgerId, writeQuorumSize, ackQuorumSize, doubtful = [] } = placement;
-  const hasCopies = (bookie = ""): boolean => readable.has(bookie) && !doubtful.includes(bookie);
+  const { bookies, state, ledgerId, writeQuorumSize, ackQuorumSize } = placement;
   // An acknowledged entry is certain to be on an ack quorum of its write set, and after an audit on all of it.
   const copies = state === "audited" ? writeQuorumSize : ackQuorumSize;
   const lost = Math.max(
-    ...bookies.map((_, first) => writeSet(placement, first).filter((at) => !hasCopies(bookies[at])).length),
+    ...bookies.map(
+      (_, first) => writeSet(placement, first).filter((at) => !readable.has(bookies[at] ?? "")).length,
+    ),
   );
   if (lost >= writeQuorumSize) return `Entries of ledger ${ledgerId} have no copy on another bookie.`;
   if (lost >= copies)

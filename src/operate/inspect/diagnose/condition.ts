@@ -9,7 +9,7 @@ import {
   union,
 } from "../../../core/storage/entry-range.ts";
 import type { ServerReport } from "../../../prod/runtime/status/report.ts";
-import { type Bookie, isObserved, type RaftGroup, type RaftServer, type Server } from "../snapshot.ts";
+import type { Bookie, RaftGroup, RaftServer, Server } from "../snapshot.ts";
 import { counted } from "./wording.ts";
 
 /** An operation that takes this long means that the disk has stalled. */
@@ -25,7 +25,6 @@ const failures = {
 /** Why a server cannot be relied on, as a predicate such as `is down`; undefined if it is proven to serve. */
 export function unfit(server: Server): string | undefined {
   const { report, failure } = server;
-  if (isObserved(server)) return undefined;
   if (failure?.code === "certificate") return "has no valid certificate";
   if (report === undefined) return failures[failure?.kind ?? "silent"];
   if (report.notReady.length > 0) return "is not ready";
@@ -63,17 +62,13 @@ export function unfitBookie(bookie: Bookie): string | undefined {
 export const isWritable = (bookie: Bookie): boolean =>
   unfitBookie(bookie) === undefined &&
   bookie.registration === "writable" &&
-  (bookie.report?.bookie?.isReadOnly === false || isObserved(bookie));
+  bookie.report?.bookie?.isReadOnly === false;
 
 /** The server that claims to lead in the latest term that any voter knows of. */
 export function leaderOf({ servers }: RaftGroup): RaftServer | undefined {
   const voters = servers.filter(({ membership }) => membership === "voter");
   const term = Math.max(...voters.map(({ report }) => report?.raft?.term ?? 0));
-  const observed = voters.filter(({ failure }) => failure?.observation?.isLeader === true);
-  return (
-    voters.find(({ report }) => report?.raft?.role === "leader" && report.raft.term === term) ??
-    (observed.length === 1 ? observed[0] : undefined)
-  );
+  return voters.find(({ report }) => report?.raft?.role === "leader" && report.raft.term === term);
 }
 
 /** The committed entries that a member lacks; undefined if that is unknown. */
@@ -102,7 +97,6 @@ export function lostEntries({ servers }: RaftGroup): readonly IndexSpan[] {
 /** Why a voter does not count towards a quorum that can commit immediately; undefined if it does. */
 export function unfitVoter(server: RaftServer, leader: RaftServer): string | undefined {
   const [own, leading] = [server.report?.raft, leader.report?.raft];
-  if (isObserved(server)) return undefined;
   if (own === undefined) return unfit(server) ?? failures["no-report"];
   if (own.standing === "damaged") return "has corrupt records";
   if (own.standing === "wiped") return "has not caught up with an empty directory";

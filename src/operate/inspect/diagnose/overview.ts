@@ -2,13 +2,10 @@ import type { Role } from "../../../prod/platform/process/roles.ts";
 import {
   type Bookie,
   clientAddressOf,
-  isObserved,
-  observedRelease,
   type RaftGroup,
   type RaftServer,
   type Server,
   type Snapshot,
-  serverVersion,
 } from "../snapshot.ts";
 import { lagOf, leaderOf, underReplicated } from "./condition.ts";
 import type { Problem } from "./problem.ts";
@@ -137,12 +134,12 @@ function serverRow(server: Server, state: string): ServerRow {
     address,
     peerAddress: address === null ? (addresses[0] ?? null) : null,
     machine: report?.machine || null,
-    state: report === undefined && !isObserved(server) ? failureStates[failure?.kind ?? "silent"] : state,
-    ready: report?.notReady.length === 0 || isObserved(server),
-    version: serverVersion(server) ?? null,
+    state: report === undefined ? failureStates[failure?.kind ?? "silent"] : state,
+    ready: report?.notReady.length === 0,
+    version: report?.version ?? null,
     compatibleWith: report?.compatibleWith ?? null,
     pid: report?.pid ?? null,
-    uptimeSeconds: report === undefined || report.version === observedRelease ? null : report.uptimeSeconds,
+    uptimeSeconds: report?.uptimeSeconds ?? null,
     lag: null,
     diskFreeBytes: report?.disk?.freeBytes ?? null,
     diskTotalBytes: report?.disk?.totalBytes ?? null,

@@ -1,4 +1,4 @@
-import { clientAddressOf, isObserved, type Server, type Snapshot, serversOf } from "../snapshot.ts";
+import { clientAddressOf, type Server, type Snapshot, serversOf } from "../snapshot.ts";
 import { backlogProblems } from "./backlog-problems.ts";
 import { isStalled, mayServe, unfit } from "./condition.ts";
 import { groupProblems, hasQuorum } from "./group-problems.ts";
@@ -40,7 +40,6 @@ export function problemsOf(snapshot: Snapshot): readonly Problem[] {
 function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> {
   const { report, failure, addresses, name } = server;
   const who = called(server);
-  if (isObserved(server)) return;
   if (report === undefined) {
     const port = clientAddressOf(server) ?? `peer port ${addresses[0]}`;
     const where = addresses[0] === undefined || port === name ? who : `${who} (${port})`;

@@ -3,7 +3,6 @@ import {
   canonical,
   hasAddress,
   hostOf,
-  isObserved,
   type NameServer,
   type RaftGroup,
   type Server,
@@ -80,24 +79,6 @@ export function obstaclesTo(snapshot: Snapshot, { servers, isMachine }: Target):
   return [...new Set(reasons.map(capital))];
 }
 
-/** What a yes relies on, because servers of release 0.2 cannot prove it. */
-export function* assumptionsFor(
-  { groups, namespaces, brokerProxies }: Snapshot,
-  stopping: readonly Server[],
-): Iterable<string> {
-  for (const group of groups) {
-    const { servers, clusterId } = group;
-    if (!servers.some(isObserved) || !servers.some((server) => stopping.includes(server))) continue;
-    if (clusterId === undefined)
-      yield `${groupTitle(group)} has only the ${counted(servers.length, "member")} found`;
-    yield `the members of ${groupTitle(group)} have caught up`;
-  }
-  const stops = (role: Server["role"]): boolean => stopping.some((server) => server.role === role);
-  if (stops("bookie") && namespaces.some(({ servers }) => servers.some(isObserved)))
-    yield "the write proxies need no more bookies than their open segments";
-  if (stops("name-server") && brokerProxies.some(isObserved)) yield "the gRPC proxies use all name servers";
-}
-
 function* groupObstacles(group: RaftGroup, stopping: ReadonlySet<Server>): Iterable<string> {
   if (!group.servers.some((server) => stopping.has(server))) return;
   const title = groupTitle(group);
@@ -124,7 +105,7 @@ function* groupObstacles(group: RaftGroup, stopping: ReadonlySet<Server>): Itera
   if (stopping.has(leader) && !refusesSends(leader))
     for (const voter of fit.filter(refusesSends))
       yield `${called(voter)} may become the leader, and its brokerPermission forbids sends.`;
-  if (!fit.some((voter) => voter.report?.raft?.intake === "open" || isObserved(voter)))
+  if (!fit.some((voter) => voter.report?.raft?.intake === "open"))
     yield `${title} would reject writes, because its other voters are read-only.`;
 }
 
@@ -150,7 +131,7 @@ function* nameServerObstacles(snapshot: Snapshot, stopping: ReadonlySet<Server>)
       yield `${called(broker)} is not registered with another name server.`;
   }
   for (const proxy of brokerProxies) {
-    if (stopping.has(proxy) || proxy.failure?.kind === "down" || isObserved(proxy)) continue;
+    if (stopping.has(proxy) || proxy.failure?.kind === "down") continue;
     const own = proxy.report?.nameServers;
     if (own === undefined) yield `${called(proxy)} ${unfit(proxy)}, so its name servers are not known.`;
     else if (!own.some((address) => others.some((server) => hasAddress(server, address))))

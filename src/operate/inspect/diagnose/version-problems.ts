@@ -1,5 +1,5 @@
-import { type Release, releaseFormats } from "../../../core/base/releases.ts";
-import { type Server, serverVersion } from "../snapshot.ts";
+import { previousRelease, upgradeAdvice } from "../../../core/base/releases.ts";
+import type { Server } from "../snapshot.ts";
 import { note, type Problem, warning } from "./problem.ts";
 import { called, counted, listed } from "./wording.ts";
 
@@ -7,14 +7,19 @@ const distinct = (values: readonly string[]): readonly string[] => [...new Set(v
 
 /** The state of an upgrade. */
 export function* versionProblems(servers: readonly Server[]): Iterable<Problem> {
-  const versions = distinct(servers.flatMap((server) => serverVersion(server) ?? []));
-  if (versions.length > 1)
-    yield note("mixed-versions", `The servers run versions ${listed(versions)}.`, "Finish the upgrade.");
+  const versions = distinct(servers.flatMap((server) => server.report?.version ?? []));
+  const mixed = `The servers run versions ${listed(versions)}.`;
+  const older = versions.filter(
+    (version) => version.localeCompare(previousRelease.name, "en", { numeric: true }) < 0,
+  );
+  if (older.length > 0 && older.length < versions.length)
+    yield warning("mixed-versions", mixed, upgradeAdvice);
+  else if (versions.length > 1) yield note("mixed-versions", mixed, "Finish the upgrade.");
   const holds: string[] = [];
   for (const server of servers) {
     const { compatibleWith, raft } = server.report ?? {};
     if (compatibleWith === undefined) continue;
-    if ((raft?.format ?? 0) > releaseFormats[compatibleWith as Release]) {
+    if ((raft?.format ?? 0) > previousRelease.format) {
       const text = `${called(server)} has compatibleWith=${compatibleWith}, but its directory already has format ${raft?.format}.`;
       yield warning(
         "hold-too-late",

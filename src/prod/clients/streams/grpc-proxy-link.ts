@@ -9,6 +9,7 @@ import {
   type ServiceError,
   status,
 } from "@grpc/grpc-js";
+import { upgradeAdvice } from "../../../core/base/releases.ts";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../../platform/process/turn.ts";
 import { type PeerChain, watchTrust } from "../../platform/tls/distrust.ts";
@@ -102,36 +103,25 @@ export function dialProxy(
     if (isRefused) events.refused(reason);
     else events.lost(reason);
   };
-  const opened = (deduplicates: boolean): void => {
+  const headers = new Metadata();
+  if (namespaceId !== undefined) headers.set(namespaceHeader, namespaceId);
+  const call = (client["WriteOnce"] as unknown as (headers: Metadata) => Call).call(client, headers);
+  call.on("metadata", (received: Metadata) => {
+    if (isClosed || received.get(deduplicationHeader).length === 0) return;
+    turns.enter();
+    events.opened();
+  });
+  call.on("data", (responses: readonly WriteResult[]) => {
     if (isClosed) return;
     turns.enter();
-    events.opened(deduplicates);
-  };
-  const start = (method: "Write" | "WriteOnce"): Call => {
-    const write = client[method] as unknown as (headers: Metadata) => Call;
-    const headers = new Metadata();
-    if (namespaceId !== undefined) headers.set(namespaceHeader, namespaceId);
-    const started = write.call(client, headers);
-    started.on("data", (responses: readonly WriteResult[]) => {
-      if (isClosed) return;
-      turns.enter();
-      for (const { id, outcome } of responses) events.answered(id, outcome);
-    });
-    started.on("error", ({ code, details, message }: ServiceError) => {
-      if (isClosed || isConfirmed || method === "Write" || code !== status.UNIMPLEMENTED)
-        return lost(details || message, code === status.FAILED_PRECONDITION);
-      call = start("Write");
-      opened(false);
-    });
-    started.on("end", () => started === call && lost("it closed the connection"));
-    return started;
-  };
-  let isConfirmed = false;
-  let call = start("WriteOnce");
-  call.on("metadata", (headers: Metadata) => {
-    isConfirmed = headers.get(deduplicationHeader).length > 0;
-    if (isConfirmed) opened(true);
+    for (const { id, outcome } of responses) events.answered(id, outcome);
   });
+  call.on("error", ({ code, details, message }: ServiceError) => {
+    if (code === status.UNIMPLEMENTED)
+      lost(`it is not a write proxy, or one of an old version. ${upgradeAdvice}`);
+    else lost(details || message, code === status.FAILED_PRECONDITION);
+  });
+  call.on("end", () => lost("it closed the connection"));
   const flush = (): void => {
     const writes = waiting;
     waiting = [];

@@ -1,5 +1,4 @@
 import type { GroupService, Restore } from "../../../core/restore/first-entries.ts";
-import { holdVariable } from "../../runtime/config/service-keys.ts";
 import {
   brokerLogDirectory,
   findLog,
@@ -12,9 +11,9 @@ function serviceOf(name: string | undefined): GroupService {
   return name === metadataLogDirectory ? "metadata" : "log";
 }
 
-/** How a log is restored now. No release that the variable can name reads the skipped positions. */
+/** How a log is restored now. */
 export function restoreAt(location: LogLocation | undefined): Restore {
-  return { service: serviceOf(location?.name), atMs: Date.now(), skipsPositions: !process.env[holdVariable] };
+  return { service: serviceOf(location?.name), atMs: Date.now() };
 }
 
 const znodeAdvice = `Znode versions and the numbers of sequential znodes are reused: discard those that applications have saved,
@@ -26,20 +25,15 @@ and read the znodes again. If the servers hold streams, also reset the saved pos
  * @param last the last entry that was kept.
  */
 export function groupAdvice(data: string, last: number): string {
-  const { service, skipsPositions } = restoreAt(findLog(data));
+  const { service } = restoreAt(findLog(data));
   if (service === "log")
     return `New entries reuse the indexes after ${last}. Running clients fail with wrong-cluster: restart them.
 Before that, reset every saved position above ${last} to ${last}, or its reader skips new entries (or fails, if it has saved the term too).
 On every node, delete the state of a program that has stored an appliedIndex above ${last}.`;
   if (service === "broker")
-    return skipsPositions
-      ? `New messages get queue offsets above the former ones, so consumers and their saved positions need no reset.
-Discard saved offset message ids (offsetMsgId), which are reused.`
-      : `Because ${holdVariable} is set, new messages reuse the queue offsets of lost ones, and a running consumer skips them.
-Stop all consumers before you start the broker, and reset the positions that applications have saved.`;
-  return skipsPositions
-    ? `New changes get zxids above the former ones, and the session of a client that has seen a lost change expires.\n${znodeAdvice}`
-    : `Because ${holdVariable} is set, zxids are reused, and a running client misses changes: stop all clients before you start the server.\n${znodeAdvice}`;
+    return `New messages get queue offsets above the former ones, so consumers and their saved positions need no reset.
+Discard saved offset message ids (offsetMsgId), which are reused.`;
+  return `New changes get zxids above the former ones, and the session of a client that has seen a lost change expires.\n${znodeAdvice}`;
 }
 
 export const streamAdvice = `New records reuse the positions (DLSNs) of lost ones, so restart the readers before the writers.

@@ -1,4 +1,4 @@
-import type { Release } from "../../../core/base/releases.ts";
+import { previousRelease, type Release } from "../../../core/base/releases.ts";
 import type { ReaderOf } from "./reader.ts";
 import { advisory, hostName, oneOf, type Rule, type RulesOf, wholeNumber } from "./rules.ts";
 
@@ -24,15 +24,14 @@ export const holdVariable = "QUORUMLOG_COMPATIBLE_WITH";
 export const drainVariable = "QUORUMLOG_DRAIN_SECONDS";
 export const drainSecondsMax = 600;
 
-export function holdRule(releases: readonly Release[]): Rule<Release | ""> {
-  const rule = oneOf<Release | "">(releases, "");
-  return { ...rule, parse: (text) => (text === "" ? "" : rule.parse(text)) };
-}
-
-/** Every server accepts the key, whether or not it stores anything. Release 0.1 had only log nodes. */
-export const holdRules: RulesOf<{ compatibleWith: Release | "" }> = {
-  compatibleWith: holdRule(["0.2", "0.3", "0.4", "0.5"]),
+export const holdRule: Rule<Release | ""> = {
+  fallback: "",
+  allowed: `${previousRelease.name} (to upgrade from an earlier version, stop all servers)`,
+  parse: (text) => (text === "" || text === previousRelease.name ? text : undefined),
 };
+
+/** Every server accepts the key, whether or not it stores anything. */
+export const holdRules: RulesOf<{ compatibleWith: Release | "" }> = { compatibleWith: holdRule };
 
 /** The port is disabled by default, because the deployment guides run several servers on one machine. */
 export const httpRules: RulesOf<Pick<ServiceSettings, "httpPort" | "httpHost">> = {

@@ -5,7 +5,6 @@ import type { WireProtocol } from "../../../core/io/wire.ts";
 import { splitAddress } from "../../platform/process/address.ts";
 import { Turns } from "../../platform/process/turn.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
-import { DialNetwork } from "../../platform/wire/dial-network.ts";
 import { closeReasonOf } from "../../platform/wire/dialled.ts";
 import { hostTlsOptions, whyDistrusted } from "../../platform/wire/tls-dial.ts";
 import { dialWire } from "../../platform/wire/wire-dial.ts";
@@ -123,36 +122,8 @@ export function sendFrame(to: Exchange, protocol: WireProtocol, request: Uint8Ar
   });
 }
 
-/** Sends requests of the log's client protocol, each after the previous response. @returns the responses that arrived. */
-export async function sendLogFrames(
-  to: Exchange,
-  requests: readonly Uint8Array[],
-): Promise<readonly Uint8Array[]> {
-  const responses: Uint8Array[] = [];
-  const { address, context } = to;
-  const network = new DialNetwork({
-    turns: new Turns(),
-    dial: context && { context, nodeAt: () => undefined },
-  });
-  await exchange(to, (end) => {
-    const sendNext = (): void => void connection.send(requests[responses.length] as Uint8Array);
-    const connection = network.connect(address, "client", {
-      opened: sendNext,
-      frame: (frame) => {
-        responses.push(Uint8Array.from(frame));
-        if (responses.length < requests.length) sendNext();
-        else end(frame);
-      },
-      drained: () => undefined,
-      closed: (reason) => end(failureOf(reason, to)),
-    });
-    return () => connection.close();
-  });
-  return responses;
-}
-
-/** Makes a gRPC call with empty requests. grpc-js would hide why a connection failed, and delay the next one. */
-export function callGrpc(to: Exchange, path: string, requests = 1): Promise<Outcome> {
+/** Makes a gRPC call with an empty request. grpc-js would hide why a connection failed, and delay the next one. */
+export function callGrpc(to: Exchange, path: string): Promise<Outcome> {
   return exchange(to, (end) => {
     const socket = dial(to, end, ["h2"]);
     const lost = (): void => void setImmediate(() => end(failureOf("closed", to)));
@@ -176,7 +147,7 @@ export function callGrpc(to: Exchange, path: string, requests = 1): Promise<Outc
       else if (status === grpcUnimplemented) end(noReport);
       else end({ kind: "refused", why: unescaped(String(result["grpc-message"])) });
     });
-    call.end(new Uint8Array(requests * grpcHeaderBytes));
+    call.end(new Uint8Array(grpcHeaderBytes));
     return () => {
       session.destroy();
       socket.destroy();

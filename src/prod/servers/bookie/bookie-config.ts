@@ -133,11 +133,6 @@ export function loadBookieSettings(
   const port = config.get("bookiePort");
   const address = joinAddress(advertised, port);
   const { cookie, ...directories } = bookieDirectories(config, address, machine);
-  if (config.get("compatibleWith") === "0.2" && directories.extraLedgerDirectories.length > 0)
-    config.refuse(
-      "compatibleWith",
-      "That version reads only one of the ledgerDirectories. Finalize the upgrade before you add another.",
-    );
   const hostKey = config.has("listenHost") ? "listenHost" : "advertisedAddress";
   const settings: BookieSettings = {
     ...readBookieSecurity(

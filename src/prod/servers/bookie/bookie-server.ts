@@ -1,6 +1,5 @@
 import * as fs from "node:fs";
 import type { Logger } from "pino";
-import { entryBodyBytesMax } from "../../../core/base/entry.ts";
 import { LogError } from "../../../core/base/errors.ts";
 import { millisecond, second } from "../../../core/base/units.ts";
 import { DiskFault } from "../../../core/io/disk.ts";
@@ -276,11 +275,7 @@ function configOf(settings: BookieSettings): BookieConfig {
     readOnly: settings.readOnly,
     connectionsMax,
     journal: settings.storeLimits ?? defaultStoreLimits,
-    // A larger entry takes several journal records, of a kind that release 0.2 cannot read.
-    limits: {
-      ...defaultBookieLimits,
-      ...(settings.compatibleWith === "0.2" && { entryBytesMax: entryBodyBytesMax }),
-    },
+    limits: defaultBookieLimits,
     collectInterval: settings.collectIntervalMs * millisecond,
     checkpointInterval: settings.checkpointIntervalMs * millisecond,
     scrub:

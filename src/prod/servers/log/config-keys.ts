@@ -196,7 +196,7 @@ const nodeKeys: { readonly [Key in keyof NodeValues]: KeyOptions<NodeValues[Key]
     doc: "Reject appends. The node still replicates, votes and serves reads, and leads only if no writable voter's log is as up to date as its own.",
   },
   compatibleWith: {
-    rule: holdRule(["0.1", "0.2", "0.3", "0.4", "0.5"]),
+    rule: holdRule,
     doc: "During an upgrade, write only formats that this version reads, so that the node can be rolled back.",
   },
   retentionHours: {

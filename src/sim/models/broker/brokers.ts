@@ -12,7 +12,6 @@ import { type BrokerRun, brokerPort, brokerRole, nameServerRole, servicePort } f
 import { readMessage } from "./model/messages.ts";
 import { StateModel } from "./model/state.ts";
 import { ForwardingModel } from "./monitor/forwarding.ts";
-import { RollingUpgrade } from "./rolling-upgrade.ts";
 import { drawSetup, type FixedSetup } from "./setup.ts";
 import { Administrator } from "./workload/administrator.ts";
 import { sendEdgeCases, sendLargest } from "./workload/boundaries.ts";
@@ -47,7 +46,7 @@ export class BrokerGroups implements SimService {
   private readonly audit: TransactionAudit;
   private readonly probe: BrokerClient;
 
-  constructor(world: ServiceWorld, fixed: FixedSetup = {}, upgrade?: RollingUpgrade) {
+  constructor(world: ServiceWorld, fixed: FixedSetup = {}) {
     this.dice = worldDice(world, "setup");
     const drawn = drawSetup(this.dice, fixed.speed);
     const capacity = { ...drawn.capacity, ...fixed.capacity };
@@ -81,7 +80,6 @@ export class BrokerGroups implements SimService {
       },
       imported: master && importMaster(master, setup, this.dice, world),
       accidents: new IndexAccidents(world),
-      upgrade,
       forwarding: new ForwardingModel(),
       isFinished: () => this.clients.isFinished,
       brokers: new Map(),
@@ -124,7 +122,6 @@ export class BrokerGroups implements SimService {
     const pause = () => this.dice.below(400 * millisecond);
     produceWithCachedRoute(client(), { topic: mainTopic, inFlight: 3, pause });
     this.run.accidents.start();
-    this.run.upgrade?.start();
     probeAvailability(this.probe);
     if (this.run.setup.backlogBytes > 0) {
       new Producer(client()).sendBacklog();
@@ -139,7 +136,6 @@ export class BrokerGroups implements SimService {
   finish(): void {
     this.clients.isFinished = true;
     this.run.accidents.finish();
-    this.run.upgrade?.finish();
   }
 
   waitingFor(): string | undefined {
@@ -167,13 +163,6 @@ export class BrokerGroups implements SimService {
 
 export const brokerGroups: CreateService = (world) => new BrokerGroups(world);
 
-export const upgradedBrokerGroups: CreateService = (world) =>
-  new BrokerGroups(
-    world,
-    { upgradeAt: 0, carriesFrom: 0, sharesProgressFrom: 0, keepsBacklogsFrom: 0 },
-    new RollingUpgrade(world, groupName),
-  );
-
 /**
  * Brokers whose retention time passes several times during the faults. Afterwards it is long, because a log in which a
  * backlog is copied every second never comes to rest.
@@ -183,13 +172,12 @@ export const agingBrokers: CreateService = (world) => {
   return new BrokerGroups(world, { retentionTime: (hasFaults) => (hasFaults ? seconds : 3_600) * second });
 };
 
-/** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
+/** Brokers that owe more delayed messages than retention keeps, with a clock that jumps. */
 export const brokersWithBacklog: CreateService = (world) =>
   new BrokerGroups(world, {
     ...backlog,
     // A flush of the index takes many writes, so retention can overtake it.
     capacity: { indexPageBytes: 256, indexPagesPerWrite: 1, indexFlushBytes: 30 * kibibyte },
     speed: 4,
-    upgradeAt: 5 * second,
     clockError: 300 * second,
   });

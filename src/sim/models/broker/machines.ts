@@ -9,11 +9,7 @@ import type { Address, Listener } from "../../../core/io/network.ts";
 import { NameServer } from "../../../core/name-server/name-server.ts";
 import type { Group } from "../../../core/node/group.ts";
 import { InProcessNetwork } from "../../../core/node/peers/in-process-network.ts";
-import {
-  carryingFormatVersion,
-  keptBacklogFormatVersion,
-  sharedProgressFormatVersion,
-} from "../../../core/storage/format/format.ts";
+import { keptBacklogFormatVersion } from "../../../core/storage/format/format.ts";
 import { worldDice } from "../../engine/dice.ts";
 import type { Role, ServiceWorld } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
@@ -32,7 +28,6 @@ import { NameServerMonitor } from "./monitor/name-server-monitor.ts";
 import { clusterName } from "./monitor/registrations.ts";
 import type { History } from "./monitor/replica.ts";
 import { failureReporter } from "./monitor/violations.ts";
-import type { RollingUpgrade } from "./rolling-upgrade.ts";
 import { fastClock, type Setup } from "./setup.ts";
 
 const group = groupId(groupName);
@@ -51,7 +46,6 @@ export interface BrokerRun {
   readonly imported: ImportedLog | undefined;
   readonly forwarding: ForwardingModel;
   readonly accidents: IndexAccidents;
-  readonly upgrade: RollingUpgrade | undefined;
   /** Whether the faults have ended. */
   isFinished(): boolean;
   /** The monitor of each machine's latest process. */
@@ -67,7 +61,6 @@ export function brokerRole({
   history,
   imported,
   accidents,
-  upgrade,
   forwarding,
   brokers,
   groups,
@@ -112,14 +105,7 @@ export function brokerRole({
         speed: setup.speed,
         group: () => node.groups.get(group),
         legacyStart: () => old?.retainedFrom(0) ?? 0,
-        mayUpgrade: (format) =>
-          world.now() >=
-          Math.max(
-            setup.upgradeAt,
-            format < carryingFormatVersion ? 0 : setup.carriesFrom,
-            format < sharedProgressFormatVersion ? 0 : setup.sharesProgressFrom,
-            format < keptBacklogFormatVersion ? 0 : setup.keepsBacklogsFrom,
-          ),
+        mayUpgrade: (format) => format < keptBacklogFormatVersion || world.now() >= setup.keepsBacklogsFrom,
         expiresUnfinished: setup.expiresUnfinished,
         isRetentionUnmonitored: setup.isRetentionUnmonitored === true,
         isOverDiskLimit,
@@ -165,7 +151,6 @@ export function brokerRole({
       const replica = monitor.attach(service);
       const checkIndexFiles = accidents.watch(spec.node, history.base, replica);
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
-      const compatibleWith = upgrade?.boot(spec.node);
       const { retentionTime } = setup;
       const retention = retentionTime && {
         get ageMax() {
@@ -175,7 +160,7 @@ export function brokerRole({
         ...(spec.keepBytes > 0 && simulatedRetention(spec.keepBytes)),
       };
       const node = coreNode(
-        { ...spec, compatibleWith, ...(retention && { retention }) },
+        { ...spec, ...(retention && { retention }) },
         { ...ports, network },
         () => replica,
       );

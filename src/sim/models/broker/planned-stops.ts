@@ -121,9 +121,8 @@ class PlannedStops extends BrokerGroups {
     const { world } = this;
     let waitingSince = 0;
     consumeWithCachedRoute(new BrokerClient(this.clients), topic, ({ code, knowsAll }) => {
-      const isRedirected = [...this.run.brokers.values()].every(({ replica }) => replica.model.format >= 4);
       const waited = world.now() - Math.max(waitingSince, this.availableFrom);
-      if (code === responseCodes.success || !knowsAll || !isRedirected) waitingSince = world.now();
+      if (code === responseCodes.success || !knowsAll) waitingSince = world.now();
       else if (waited > latencyMax && !this.clients.isFinished)
         this.fail(`the consumer of ${topic} has received nothing for ${Math.round(waited / millisecond)} ms`);
     });

@@ -20,13 +20,7 @@ export interface Setup {
   readonly messaging: MessagingSettings;
   /** The format of the commit log that the group imports, if any. */
   readonly legacy: "plain" | "dledger" | undefined;
-  /** Until this time the group stays in format 1, as if a member ran an older version. */
-  readonly upgradeAt: Micros;
-  /** Until this time it does not reach format 3. */
-  readonly carriesFrom: Micros;
-  /** Until this time it does not reach format 4. */
-  readonly sharesProgressFrom: Micros;
-  /** Until this time it does not reach format 5. */
+  /** Until this time the group stays in format 4, as if a member ran the previous release. */
   readonly keepsBacklogsFrom: Micros;
   /** Whether `fileReservedTime` is set. */
   readonly expiresUnfinished: boolean;
@@ -66,7 +60,6 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
       positionsMax: scaled("positionsMax", 3, 6, 20),
       groupsMax: scaled("groupsMax", 4, 5, 3),
       youngQueueMax: scaled("youngQueueMax", 2, 1, 60),
-      delayedMax: scaled("delayedMax", 3, 10, 40),
       transactionsMax: scaled("transactionsMax", 4, 2, 8),
       inFlightMax: scaled("inFlightMax", 2, 3, 20),
       skippedMax: scaled("skippedMax", 2, 1, 8),
@@ -77,12 +70,10 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
       indexPagesPerWrite: defaultCapacity.indexPagesPerWrite,
       indexCachePages: dice.pick([4, 32, 1_024]),
       chunkMessages: 3 + dice.below(40),
-      staleHeapEntriesMax: scaled("staleHeapEntriesMax", 2, 0, 10),
       smallBacklogBytes: scaled("smallBacklogBytes", 3, 0, 64 * kibibyte),
     },
     delayMsMax: dice.pick([30_000, 600_000, 7_200_000]),
     legacy: dice.pick([undefined, undefined, "plain", "dledger"]),
-    upgradeAt: dice.oneIn(3) ? dice.below(8_000) * millisecond : 0,
     messaging: {
       cluster: "cluster",
       region: dice.pick(["DefaultRegion", "欧洲"]),
@@ -99,10 +90,8 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
     backlogBytes: 0,
     hasAcl: dice.oneIn(3),
     diskLimitAt: dice.below(8_000) * millisecond,
-    carriesFrom: dice.oneIn(2) ? (2_000 + dice.below(3_000)) * millisecond : 0,
     clockError: dice.pick([2, 2, -2]) * speed * second,
     areAdminsUnrestricted: dice.oneIn(2),
-    sharesProgressFrom: dice.oneIn(3) ? (2_000 + dice.below(3_000)) * millisecond : 0,
     keepsBacklogsFrom: dice.oneIn(4) ? (2_000 + dice.below(3_000)) * millisecond : 0,
     expiresUnfinished: dice.oneIn(3),
   };

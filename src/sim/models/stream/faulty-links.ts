@@ -4,8 +4,6 @@ import type { ProxyLink, ProxyLinkEvents, ProxyNetwork } from "../../../core/str
 export class FaultyLinks implements ProxyNetwork {
   /** Applies until the next `reset`. */
   fault: "loses-responses" | "delays-requests" | undefined;
-  /** New connections are those of version 0.3: without deduplication or early takeovers. */
-  isOlder = false;
   private readonly network: ProxyNetwork;
   private readonly open = new Set<ProxyLinkEvents>();
   private readonly delayed: (() => void)[] = [];
@@ -15,12 +13,11 @@ export class FaultyLinks implements ProxyNetwork {
   }
 
   dial(address: string, events: ProxyLinkEvents, namespaceId?: string): ProxyLink {
-    const { isOlder, open } = this;
+    const { open } = this;
     let hasDelayed = false;
     open.add(events);
     const filtered: ProxyLinkEvents = {
       ...events,
-      opened: (deduplicates) => events.opened(deduplicates && !isOlder),
       answered: (id, outcome) => {
         if (this.fault !== "loses-responses" && open.has(events)) events.answered(id, outcome);
       },
@@ -29,8 +26,7 @@ export class FaultyLinks implements ProxyNetwork {
     return {
       ping: (onResponse) => link.ping(onResponse),
       send: (write) => {
-        const send = (): void =>
-          link.send(isOlder ? { ...write, origin: undefined, unreachable: undefined } : write);
+        const send = (): void => link.send(write);
         hasDelayed ||= this.fault === "delays-requests";
         if (hasDelayed) this.delayed.push(send);
         else send();

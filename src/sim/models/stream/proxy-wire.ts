@@ -98,7 +98,7 @@ export class SimProxies implements ProxyNetwork {
 
   dial(address: Address, events: ProxyLinkEvents, namespaceId?: string): ProxyLink {
     const outbox = new Outbox();
-    const awaitingPing = [(): void => events.opened(true)];
+    const awaitingPing = [(): void => events.opened()];
     const connection = this.wire.connect(address, proxyProtocol, {
       opened: () => outbox.send(connection, encode({ namespaceId })),
       frame: (frame) => {

@@ -30,8 +30,6 @@ const interruptions = {
   deletion: "outcome-unknown",
   "re-creation": "outcome-unknown",
   "apache-writer": "outcome-unknown",
-  "older-first-proxy": "outcome-unknown",
-  "older-next-proxy": "outcome-unknown",
 } as const;
 type Interruption = keyof typeof interruptions;
 
@@ -65,15 +63,13 @@ class ResendTrial {
     const { process, client, interruption } = this;
     const { links } = client;
     yield* process.store.create(interruption);
-    links.isOlder = interruption === "older-first-proxy";
     for (let left = process.pick([1, 3, 20]); left > 0; left--) yield* this.write(client);
     // Its records share entries with those that are resent.
     const neighbour = interruption === "new-owner" ? this.newClient() : undefined;
     if (neighbour !== undefined) yield* this.write(neighbour);
     // The records wait while the proxy opens the stream again.
     if (interruption === "resend-while-opening" || interruption === "overload") yield* this.depose();
-    // Without deduplication, nothing keeps a delayed request in order.
-    const isDelayed = !interruption.startsWith("older") && process.draw(3) === 0;
+    const isDelayed = process.draw(3) === 0;
     if (interruption !== "overload") links.fault = isDelayed ? "delays-requests" : "loses-responses";
     const results: string[] = [];
     const count = interruption === "overload" ? 150 : 1 + process.draw(4);
@@ -88,7 +84,6 @@ class ResendTrial {
     if (interruption === "overload") yield* allResults();
     else if (!interruption.includes("resend")) yield* process.sleep(settleTime);
     yield* this.interrupt();
-    links.isOlder = interruption === "older-next-proxy";
     links.reset();
     // The original requests race with their copies, or arrive after later records.
     if (process.draw(2) === 0) links.deliver();

@@ -35,8 +35,6 @@ export interface ModelSegment {
 interface Submission {
   readonly txid: bigint | undefined;
   outcome: "pending" | "acknowledged" | "refused" | "unknown";
-  /** It is sent without deduplication, so a delayed request can store it after its client has given up. */
-  readonly mayBeLate: boolean;
   /** The `originText` of each copy that a proxy has received. */
   readonly origins: Set<string>;
 }
@@ -101,8 +99,8 @@ export class StreamModel {
     return record !== undefined && compare(record.dlsn, dlsn) === 0 ? record : undefined;
   }
 
-  submit(text: string, txid: bigint | undefined, mayBeLate = false): void {
-    this.submissions.set(text, { txid, outcome: "pending", mayBeLate, origins: new Set() });
+  submit(text: string, txid: bigint | undefined): void {
+    this.submissions.set(text, { txid, outcome: "pending", origins: new Set() });
     if (txid !== undefined && txid > this.txidMax) this.txidMax = txid;
   }
 
@@ -153,13 +151,12 @@ export class StreamModel {
   }
 
   private checkSubmitted(record: ModelRecord): void {
-    const { outcome, mayBeLate } = this.submissions.get(record.text) ?? {};
+    const { outcome } = this.submissions.get(record.text) ?? {};
     if (outcome === undefined || outcome === "refused")
       return this.failAt(record, "rejected-is-not-stored", "is written, though it was refused or never sent");
     const earlier = this.byText.get(record.text);
     if (earlier !== undefined)
       return this.failAt(record, "written-once", `is also at ${positionText(earlier.dlsn)}`);
-    if (mayBeLate === true && outcome === "unknown") return;
     const prefix = record.text.slice(0, record.text.indexOf("#") + 1);
     const numberOf = ({ text }: ModelRecord): number => Number.parseInt(text.slice(prefix.length), 10);
     const previous = this.records.findLast(({ text }) => text.startsWith(prefix));

@@ -156,7 +156,7 @@ export class StreamWriterClient {
     const [startedAt, since] = [clock.monotonic(), run.world.now()];
     const fail = (checker: string, what: string): void =>
       model.fail(checker, `${recordName(text)} ${what}`, undefined, text);
-    model.submit(text, txid, this.links.isOlder);
+    model.submit(text, txid);
     process.events.emit({ action: "writes", about: [recordName(text)], values: { stream: model.name } });
     const release = (): void => {
       this.timeouts.delete(text);
@@ -180,9 +180,8 @@ export class StreamWriterClient {
       const isExplained: { readonly [code: string]: boolean } = {
         ok: true,
         "outcome-unknown": true,
-        "stream-taken": this.links.isOlder,
         // The proxy's own limit is checked at the proxy.
-        "pending-full": this.links.isOlder || id === undefined,
+        "pending-full": id === undefined,
         // A proxy may not know yet that the stream was deleted and created again. Its monitor checks that.
         "txid-too-low": txid !== undefined && (txid < model.txidMax || target.plan.isTransient === true),
         "end-of-stream": model.isEnded,

@@ -156,7 +156,6 @@ function write(process: StreamProcess, clients: Waiting[]): void {
     if (process.draw(client.isRedirected ? 3 : 60) !== 0) return;
     client.close();
     client = new StreamWriterClient(process, `${process.name}.c${replaced++}`);
-    client.links.isOlder = process.draw(4) === 0;
     clients[0] = client;
   });
   const direct = new DirectWriters(process);

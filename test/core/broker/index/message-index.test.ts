@@ -6,7 +6,7 @@ import { isIncomplete, MessageIndex } from "#core/broker/index/message-index";
 import { IndexScrubber } from "#core/broker/index/scrubber";
 import { encodeMessage, joinProperties } from "#core/broker/protocol/message";
 import { BrokerState } from "#core/broker/state/broker-state";
-import { deleteTopicEntry, messageEntry, upgradeEntry } from "#core/broker/state/entries";
+import { deleteTopicEntry, messageEntry, upgradeToFourEntry } from "#core/broker/state/entries";
 import { calmSettings } from "#sim/faults/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";
@@ -36,7 +36,7 @@ class Rig {
     this.limits = limits;
     this.world.begin(this.process);
     this.open(1);
-    this.apply(upgradeEntry);
+    this.apply(upgradeToFourEntry);
   }
 
   open(owner: number): void {

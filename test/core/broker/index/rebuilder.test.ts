@@ -35,20 +35,51 @@ describe("a broker that has lost its index", () => {
   });
 });
 
-describe("a group with a member of an older version", () => {
-  it("writes format 1, and carries its delayed messages and deliveries into the latest format", () => {
-    const broker = new InProcessBroker(undefined, undefined, false);
-    const pop = () =>
-      broker.ask(requests.popMessage, { consumerGroup: "g", topic: "t", invisibleTime: "20000" });
-    const version = () =>
-      JSON.parse(Buffer.from(broker.state.snapshot().next().value).toString().split("\n")[0]).version;
-    broker.send("t", "taken");
-    broker.send("t", "later", { TIMER_DELAY_SEC: "30" });
-    expect(pop().fields.receipts).to.equal("0:0:1");
-    expect(version()).to.equal(1);
-    broker.mayUpgrade = true;
-    broker.clock.pass(31 * second);
-    expect([pop().fields.receipts, pop().fields.receipts]).to.deep.equal(["0:0:2", "0:1:1"]);
-    expect(version()).to.equal(5);
+describe("a group in format 1", () => {
+  for (const [format, formatMax] of [
+    [4, 7],
+    [5, 8],
+  ])
+    it(`serves only once it has switched to format ${format}, with its delayed messages and deliveries`, () => {
+      const broker = new InProcessBroker();
+      const pop = () =>
+        broker.ask(requests.popMessage, { consumerGroup: "g", topic: "t", invisibleTime: "20000" });
+      broker.send("t", "taken");
+      broker.send("t", "later", { TIMER_DELAY_SEC: "30" });
+      expect(pop().fields.receipts).to.equal("0:0:1");
+      broker.restartInFormatOne();
+      const { length } = broker;
+      broker.clock.pass(31 * second);
+      expect([broker.state.format, pop().code, broker.length]).to.deep.equal([1, 14, length]);
+      broker.formatMax = formatMax;
+      broker.clock.pass(second);
+      expect([pop().fields.receipts, pop().fields.receipts]).to.deep.equal(["0:0:2", "0:1:1"]);
+      expect([broker.state.format, broker.state.formerQueues]).to.deep.equal([format, undefined]);
+    });
+
+  it("serves its messages from memory until they are indexed, but not those of a deleted topic", () => {
+    const broker = new InProcessBroker();
+    broker.send("t", "old");
+    broker.canReplay = false;
+    broker.restartInFormatOne();
+    broker.formatMax = 8;
+    broker.clock.pass(60 * second);
+    broker.send("t", "new");
+    expect(broker.pull("t").map(textOf)).to.deep.equal(["old", "new"]);
+    expect(broker.warnings).not.to.include("handed over");
+    broker.ask(requests.deleteTopicInBroker, { topic: "t" });
+    broker.send("t", "again");
+    expect(broker.pull("t").map(textOf)).to.deep.equal(["again"]);
+  });
+
+  it("does not serve while its log has no space for the switch", () => {
+    const broker = new InProcessBroker();
+    broker.restartInFormatOne();
+    broker.formatMax = 8;
+    broker.faults.push(...Array(20).fill("disk-full"));
+    broker.clock.pass(second);
+    expect(broker.broker.isLeaderReady).to.equal(false);
+    broker.clock.pass(2 * second);
+    expect(broker.broker.isLeaderReady).to.equal(true);
   });
 });

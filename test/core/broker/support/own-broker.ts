@@ -15,6 +15,7 @@ import { decodeMessages, joinProperties, type StoredMessage } from "#core/broker
 import { type Fields, noBody, type RemotingCommand } from "#core/broker/protocol/remoting";
 import type { BrokerGroup, LegacyLog } from "#core/broker/raft-log";
 import { BrokerState } from "#core/broker/state/broker-state";
+import { barrier, kinds } from "#core/broker/state/entries";
 import type { LogHistory } from "#core/commitlog/log-history";
 import type { Clock } from "#core/io/clock";
 import type { AcceptedEvents, WireConnection } from "#core/io/wire";
@@ -46,10 +47,8 @@ export class InProcessBroker {
   operation: OperationSettings | undefined;
   readonly disk = { isFull: false, freeBytes: Number.POSITIVE_INFINITY };
   consumerSettings: ConsumerSettings | undefined;
-  /** False while another member runs an older version. */
-  mayUpgrade: boolean;
   /** The highest directory format that the other members read. */
-  formatMax: number = Number.POSITIVE_INFINITY;
+  formatMax: number;
   /** False if the snapshot before the retained entries is lost. */
   canReplay = true;
   /** The number of entries read. */
@@ -63,8 +62,12 @@ export class InProcessBroker {
   private readonly old: LegacyLog | undefined;
 
   /** @param old the log of a master that the group took over. `inherited` is the state imported from it. */
-  constructor(old?: (clock: Clock) => LegacyLog, inherited?: ImportedState, mayUpgrade = true) {
-    this.mayUpgrade = mayUpgrade;
+  constructor(
+    old?: (clock: Clock) => LegacyLog,
+    inherited?: ImportedState,
+    formatMax = Number.POSITIVE_INFINITY,
+  ) {
+    this.formatMax = formatMax;
     this.old = old?.(this.clock);
     this.state = new BrokerState(this.old?.end);
     if (inherited !== undefined) {
@@ -147,7 +150,7 @@ export class InProcessBroker {
         return history();
       },
       handOver: () => void this.warnings.push("handed over"),
-      requireFormat: (version) => this.mayUpgrade && version <= this.formatMax,
+      requireFormat: (version) => version <= this.formatMax,
       readMany: (indexes, bytesMax, done) =>
         this.clock.soon(() => {
           const bodies: (Uint8Array | undefined)[] = [];
@@ -167,11 +170,10 @@ export class InProcessBroker {
       name: "g",
       address: { ip: "127.0.0.1", port: 30_911 },
       group: () => group,
-      // The other members run an earlier release.
       members: () => ({
         listen: () => undefined,
         connect: (_, events) => {
-          this.clock.soon(() => events.closed("protocol"));
+          this.clock.soon(() => events.closed("refused"));
           return { send: () => false, queuedBytes: () => 0, close: () => undefined };
         },
       }),
@@ -257,6 +259,16 @@ export class InProcessBroker {
     this.state.restore(chunks, this.log.length - 1);
     this.broker = this.run();
     this.peer = this.connect();
+  }
+
+  /** Restarts the broker with its log in format 1, as release 0.2 has left it. It upgrades once `formatMax` allows that. */
+  restartInFormatOne(): void {
+    for (const [index, body] of this.log.entries())
+      if (body[0] === kinds.upgradeToFive) this.log[index] = barrier;
+    this.formatMax = 0;
+    this.broker.stop();
+    this.state = this.replayed();
+    this.restart();
   }
 
   ask(code: number, fields: unknown, body: Uint8Array = noBody): RemotingCommand {

@@ -8,13 +8,8 @@ class Retaining extends TrimmedGroup {
   first = 0;
   last = 0;
 
-  constructor(settings = {}, beforeRetained: (self: Retaining) => void = () => undefined, size = 3) {
-    super(
-      7,
-      size,
-      () => ({}),
-      () => settings,
-    );
+  constructor(beforeRetained: (self: Retaining) => void = () => undefined, size = 3) {
+    super(7, size, () => ({}));
     this.append(150);
     this.call(this.leader, "trim", 1_000_000);
     this.first = this.call(this.leader, "trim", 1_000_000).value;
@@ -97,8 +92,8 @@ class Retaining extends TrimmedGroup {
 
 const complete = { missing: [], lost: [] };
 
-function withoutBases(...parameters): Retaining {
-  const trimmed = new Retaining(...parameters);
+function withoutBases(): Retaining {
+  const trimmed = new Retaining();
   for (const node of trimmed.cluster.nodes) trimmed.corruptBase(node);
   return trimmed;
 }
@@ -135,16 +130,6 @@ describe("a member that started from a snapshot after the group's first entry @s
     expect(trimmed.append(3)).to.equal(3);
     trimmed.restart(other, { seconds: 3 });
     expect(remove(incomplete).error).to.equal(undefined);
-  });
-
-  it("fetches from members of release 0.4, which send no reports", () => {
-    const trimmed = withoutBases({ compatibleWith: "0.4" });
-    const [incomplete, lacking] = trimmed.followers;
-    for (const node of [incomplete, lacking]) trimmed.replaceDisk(node, false);
-    for (const node of [trimmed.leader, lacking])
-      trimmed.groupOf(node).replica.gaps.completeness.answer = () => undefined;
-    trimmed.restart(incomplete);
-    expect(trimmed.readable(incomplete)).to.equal("all");
   });
 
   it("rejects copies that do not lead to its own log, such as a peer's uncommitted entries", () => {
@@ -187,7 +172,7 @@ describe("a member that started from a snapshot after the group's first entry @s
 
   it("keeps the retained entries of the log that the snapshot replaces", () => {
     let [lagging, kept] = ["", 0];
-    const trimmed = new Retaining({}, (self) => {
+    const trimmed = new Retaining((self) => {
       [lagging] = self.followers;
       kept = self.groupOf(lagging).status().commitIndex;
       self.cluster.crash(lagging, "kill");
@@ -220,8 +205,8 @@ describe("a member that started from a snapshot after the group's first entry @s
 });
 
 describe("retained entries that no member has @slow", () => {
-  function lostEverywhere(settings = {}): Retaining {
-    const trimmed = withoutBases(settings);
+  function lostEverywhere(): Retaining {
+    const trimmed = withoutBases();
     for (const node of trimmed.cluster.nodes) trimmed.replaceDisk(node, false);
     return trimmed;
   }
@@ -258,16 +243,6 @@ describe("retained entries that no member has @slow", () => {
       expect(trimmed.call(node, "get", last, false).error.code).to.equal("index-below-start");
     }
   });
-
-  it("are recognized although the other members run release 0.4", () => {
-    const trimmed = withoutBases({ compatibleWith: "0.4" });
-    for (const node of trimmed.cluster.nodes) trimmed.replaceDisk(node, false);
-    const [upgraded, other] = trimmed.followers;
-    for (const node of [trimmed.leader, other])
-      trimmed.groupOf(node).replica.gaps.completeness.answer = () => undefined;
-    trimmed.restart(upgraded, { wipe: true, seconds: 15 });
-    expect(trimmed.gapsOf(upgraded).lost).to.deep.equal(trimmed.gap);
-  });
 });
 
 describe("corruption within the retained entries @slow", () => {
@@ -290,7 +265,7 @@ describe("corruption within the retained entries @slow", () => {
 
   for (const size of [3, 1])
     it(`on all ${size} members is a loss of that entry alone`, () => {
-      const trimmed = new Retaining({}, undefined, size);
+      const trimmed = new Retaining(undefined, size);
       const { nodes } = trimmed.cluster;
       const index = trimmed.first + 10;
       for (const node of nodes) trimmed.cluster.crash(node, "kill");

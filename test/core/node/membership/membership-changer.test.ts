@@ -5,69 +5,6 @@ import { electionMax, Machine } from "../../../support/raft-machine.ts";
 
 const nodes = ["n0", "n1", "n2"] as NodeId[];
 
-/**
- * The `MembershipChanger` of n0 in a group led by `leader` whose log lists no members. n2 runs an older
- * build.
- */
-function rosterUnder(leader: string, votes = true): MembershipChanger {
-  const hello = (node: NodeId) => ({
-    directoryId: node,
-    stage: "active",
-    versionHigh: node === "n2" ? 1 : 2,
-  });
-  const view = {
-    role: leader === "n0" ? "leader" : "follower",
-    leader,
-    progress: () => undefined,
-    lastIndex: 3,
-  };
-  return new MembershipChanger({
-    *checkRemoval() {},
-    self: nodes[0],
-    configured: nodes.map((node) => ({ node, address: `${node}:1` })),
-    observers: [],
-    clock: { monotonic: () => 0 },
-    view,
-    identities: {
-      directoryId: "n0",
-      isVoter: votes,
-      latestHello: hello,
-      pinned: (node: NodeId) => node,
-      allSupport: () => false,
-      duplicates: { duplicateOf: () => undefined, refusalBy: () => undefined },
-    },
-    lagMax: 0,
-    applied: () => undefined,
-    groupFormat: () => 1,
-    isLeader: () => leader === "n0",
-  } as unknown as MembershipChangerOptions);
-}
-
-function refusalOf(roster: MembershipChanger): string {
-  let reported = "";
-  roster.change({ kind: "remove", node: nodes[1] as NodeId }, (error) => {
-    reported = `${(error as { code?: string } | undefined)?.code}: ${error?.message}`;
-  });
-  return reported;
-}
-
-describe("a group with a node of an older build", () => {
-  it("rejects membership changes, and names the node to upgrade, whichever node leads", () => {
-    for (const leader of ["n0", "n2"])
-      expect(refusalOf(rosterUnder(leader))).to.match(/^wrong-version: .*: upgrade n2$/);
-  });
-
-  it("lets the leader report the members, unless the leader runs the older build", () => {
-    expect(refusalOf(rosterUnder("n1"))).to.match(/^not-leader/);
-    expect([
-      rosterUnder("n0").reportsStatus,
-      rosterUnder("n1").reportsStatus,
-      rosterUnder("n2").reportsStatus,
-    ]).to.deep.equal([true, false, true]);
-    expect(rosterUnder("n2", false).reportsStatus, "one without a vote knows too little").to.equal(false);
-  });
-});
-
 describe("a leader that is asked to remove n1 before n2 has responded to it", () => {
   function requested() {
     const machine = new Machine();

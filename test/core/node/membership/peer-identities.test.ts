@@ -24,7 +24,7 @@ function joinedNode() {
   };
   const options = { self: "n1", voters: ["n0", "n1"], identity: node.saved, meta: { peers: [] }, log };
   const identities = new PeerIdentities(
-    { ...options, store: { saveIdentity } } as never,
+    { ...options, clock: { monotonic: () => 0 }, store: { saveIdentity } } as never,
     { announce: () => undefined } as never,
   );
   return { node, identities };

@@ -6,7 +6,7 @@ import { group, TrimmedGroup } from "../trimmed-group.ts";
 const year = 365 * 86_400 * second;
 
 /** A group with a snapshot, and a wall clock error for each node. */
-function aging(nodes: number, ageSeconds: number, compatible: readonly number[] = []) {
+function aging(nodes: number, ageSeconds: number) {
   const errors = new Map<string, number>();
   const tasks = new Map<string, TaskHealth>();
   const keeping = { ageMax: ageSeconds * second, snapshotBytes: 2_000, interval: second / 4 };
@@ -23,7 +23,6 @@ function aging(nodes: number, ageSeconds: number, compatible: readonly number[] 
           tasks: tasks.get(node),
           clock: { monotonic: () => clock.monotonic(), wall, at, soon: (fire) => clock.soon(fire) },
         },
-        ...(compatible.some((n) => node.endsWith(String(n))) && { compatibleWith: "0.4" }),
       };
     },
   );
@@ -76,15 +75,6 @@ describe("retention by age", function () {
     for (const node of nodes) errors.set(node, year);
     trimmed.run(8);
     expect(hasExpired()).to.equal(false);
-  });
-
-  it("counts only observed age among members that stay compatible with 0.4", () => {
-    const { trimmed, nodes, restart, hasExpired } = aging(3, 20, [0, 1]);
-    for (const node of nodes) restart(node, year);
-    trimmed.run(8);
-    expect(hasExpired()).to.equal(false);
-    trimmed.run(12);
-    expect(hasExpired()).to.equal(true);
   });
 
   it("adds up the age that a single node observes across crashes, whatever its clock shows", () => {

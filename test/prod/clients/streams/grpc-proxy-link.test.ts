@@ -16,7 +16,7 @@ describe("a connection to a write proxy", () => {
   const redirect = (call: WriteCall) =>
     call.on("data", ([{ id }]) => call.write([{ id, outcome: { owner: "other" } }]));
 
-  /** Pings the proxy if it deduplicates, and sends one record. */
+  /** Pings the proxy, and sends one record. */
   async function converse(service: object, methods: object): Promise<unknown[]> {
     const server = new Server();
     server.addService(service, methods);
@@ -34,11 +34,7 @@ describe("a connection to a write proxy", () => {
         resolve();
       };
       const events = {
-        opened: (deduplicates: boolean) => {
-          seen.push({ deduplicates });
-          if (deduplicates) link.ping(send);
-          else send();
-        },
+        opened: () => link.ping(send),
         answered: (_id: number, outcome: object) => end(outcome),
         lost: (lost: string) => end({ lost }),
         refused: (refused: string) => end({ refused }),
@@ -55,14 +51,12 @@ describe("a connection to a write proxy", () => {
         streamsService,
         streamsMethods(() => "ours", redirect),
       ),
-    ).to.deep.equal([{ deduplicates: true }, { owner: "other" }]);
+    ).to.deep.equal([{ owner: "other" }]);
   });
 
-  it("falls back to the method of version 0.3", async () => {
-    expect(await converse({ Write: streamsService.Write }, { Write: redirect })).to.deep.equal([
-      { deduplicates: false },
-      { owner: "other" },
-    ]);
+  it("sends nothing to a proxy that cannot deduplicate, and says how to upgrade", async () => {
+    const [{ lost }] = await converse({ Write: streamsService.Write }, { Write: redirect });
+    expect(lost).to.match(/old version.*stop all servers/);
   });
 
   it("does not open to another namespace", async () => {
@@ -78,7 +72,10 @@ describe("a connection to a write proxy", () => {
     const saved = process.env;
     process.env = { grpc_proxy: `http://127.0.0.1:${await freePort()}` };
     try {
-      const seen = await converse({ Write: streamsService.Write }, { Write: redirect });
+      const seen = await converse(
+        streamsService,
+        streamsMethods(() => "ours", redirect),
+      );
       expect(seen.at(-1)).to.deep.equal({ owner: "other" });
     } finally {
       process.env = saved;

@@ -79,14 +79,10 @@ describe("positions from before a recovery @slow", function () {
     expect(Buffer.from((await tail.next()).value.data).toString()).to.equal("new");
   });
 
-  it("are skipped by brokers and metadata servers, unless an older version must run the group", () => {
+  it("belong to the service whose directory is restored", () => {
     const services = ["log", "metadata", "g0"].map(
       (name) => restoreAt({ root: "", name, below: "" }).service,
     );
     expect(services).to.deep.equal(["broker", "metadata", "log"]);
-    expect(restoreAt(undefined).skipsPositions).to.equal(true);
-    process.env["QUORUMLOG_COMPATIBLE_WITH"] = "0.4";
-    ends.push(() => delete process.env["QUORUMLOG_COMPATIBLE_WITH"]);
-    expect(restoreAt(undefined).skipsPositions).to.equal(false);
   });
 });

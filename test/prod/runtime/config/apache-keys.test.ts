@@ -36,7 +36,7 @@ const cluster = {
   "zkLoginFile=/srv/none": "cannot read",
   "zkEnableSecurity=true": "zkLoginFile",
 };
-const common = { "logLevel=WARNING": { logLevel: "warn" }, "compatibleWith=3": "0.2, 0.3, 0.4 or 0.5" };
+const common = { "logLevel=WARNING": { logLevel: "warn" }, "compatibleWith=3": "0.5" };
 const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
 const timing = {
   "heartBeatTimeIntervalMs=151": "at most half of electionTimeoutMsMin",

@@ -1,5 +1,4 @@
 import { expect } from "chai";
-import { releaseFormats } from "#core/base/releases";
 import { Processes } from "#harness/servers/processes";
 import { thisMachine } from "#prod/runtime/config/machine";
 import { loadBookieSettings } from "#prod/servers/bookie/bookie-config";
@@ -36,33 +35,24 @@ describe("compatibleWith", () => {
       const variable = (value: string) => ({ QUORUMLOG_COMPATIBLE_WITH: value });
       expect(load("", {}).compatibleWith).to.equal(undefined);
       expect(load("compatibleWith=", {}).compatibleWith).to.equal(undefined);
-      expect(load("compatibleWith=0.3", variable("")).compatibleWith).to.equal("0.3");
-      for (const release of Object.keys(releaseFormats).filter((one) => role === "log" || one !== "0.1"))
-        expect(load("compatibleWith=0.3", variable(release)).compatibleWith).to.equal(release);
-      expect(() => load("", variable("3"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0.2, 0.3, 0.4 or 0.5/);
-      expect(() => load("compatibleWth=0.3", {})).to.throw(/did you mean.*compatibleWith/i);
+      expect(load("compatibleWith=0.5", variable("")).compatibleWith).to.equal("0.5");
+      expect(load("compatibleWith=0.4", variable("0.5")).compatibleWith).to.equal("0.5");
+      expect(() => load("", variable("0.4"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0\.5.*stop all servers/);
+      expect(() => load("compatibleWth=0.5", {})).to.throw(/did you mean.*compatibleWith/i);
       for (const name of [
         "QUORUMLOG_COMPATIBLEWITH",
         "QUORUMLOG_COMPATABLE_WITH",
         "QUORUM_LOG_COMPATIBLE_WITH",
       ]) {
-        expect(() => load("", { [name]: "0.3" })).to.throw(
+        expect(() => load("", { [name]: "0.5" })).to.throw(
           `${name}; did you mean QUORUMLOG_COMPATIBLE_WITH?`,
         );
-        expect(load("", { [name]: "0.3", ...variable("0.2") }).compatibleWith).to.equal("0.2");
+        expect(load("", { [name]: "0.5", ...variable("0.5") }).compatibleWith).to.equal("0.5");
       }
     });
 
   it("is accepted by the servers that store nothing", () => {
     for (const load of [loadProxySettings, loadNameServerSettings, loadGrpcProxySettings])
-      for (const release of ["0.3", "0.4", "0.5"])
-        expect(load(file(`compatibleWith=${release}`), {}).warnings).to.deep.equal([]);
-  });
-
-  it("keeps a bookie from spreading its entries over directories that 0.2 would not read", () => {
-    const load = (release: string) =>
-      loaders.bookie("ledgerDirectories=DIR/a,DIR/b", { QUORUMLOG_COMPATIBLE_WITH: release });
-    expect(load("0.3").extraLedgerDirectories).to.have.length(1);
-    expect(() => load("0.2")).to.throw(/only one of the ledgerDirectories/);
+      expect(load(file("compatibleWith=0.5"), {}).warnings).to.deep.equal([]);
   });
 });

@@ -231,14 +231,6 @@ describe("RocketMQ's gRPC proxy", function () {
     expect(cluster.broker.pull("t").map(textOf)).to.deep.equal(texts);
   });
 
-  it("asks a proxy of release 0.4 to retry, because it would report a busy broker as a bad request", () => {
-    const codes = ["grpc", "any"].map((a) => {
-      cluster.broker.faults.push("pending-full");
-      return cluster.broker.ask(requests.sendMessageV2, { a, b: "t", e: "0" }, Buffer.from("busy")).code;
-    });
-    expect(codes).to.deep.equal([14, 2]);
-  });
-
   it("keeps a consumer waiting through a change of leader late in its poll @slow", async function () {
     this.timeout(30_000);
     cluster.isPaused = true;

@@ -32,17 +32,16 @@ const storedOf = ({ commitLogOffset, storedAt }: Stored = noMessage): Stored => 
 
 /**
  * In format 1, applying an entry needs every queue and the schedule in memory, and a snapshot holds them. A
- * group keeps this format while a member runs an older version, and starts from it after an import.
+ * group starts in this format, also after an import, and leaves it before it serves.
  */
 export class MemoryQueues {
   /** By `queueKey`. */
   readonly queues: Map<string, ConsumeQueue> = new Map();
-  readonly schedule: Schedule;
+  readonly schedule: Schedule = new Schedule();
   private readonly capacity: Capacity;
 
   constructor(capacity: Capacity) {
     this.capacity = capacity;
-    this.schedule = new Schedule(capacity);
   }
 
   add(topic: string, queue: number, entry: QueueEntry): void {

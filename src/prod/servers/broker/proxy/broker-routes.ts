@@ -41,7 +41,7 @@ export class BrokerRoutes {
   private readonly cache: RouteCache;
   private isClosed = false;
   /** The proxy is draining, so no call may wait for messages again. */
-  arePollsEnded = false;
+  private arePollsEnded = false;
   private readonly polls = new LongPolls((topic) => this.routes(topic, true));
 
   /** @param tls for servers that use TLS. */

@@ -5,7 +5,6 @@ import {
   type ParkedMessage,
   type Parking,
   Renewals,
-  redeliveryMs,
   renewalTimes,
 } from "../../../../core/broker/client/renewals.ts";
 import type { ParkedLease } from "../../../../core/broker/consume/parked-leases.ts";
@@ -82,8 +81,6 @@ interface Receiver {
 }
 
 const pollMsMax = 30_000;
-/** For a pop that cannot be withdrawn. At most the delay of a release, so that the pops of other consumers that have left are over by then. */
-const popMsMax = redeliveryMs;
 /** For the response to reach the client. A message that is taken too late would stay invisible. */
 const deadlineMarginMs = 1_000;
 /** The values of `FilterType`. */
@@ -154,27 +151,20 @@ export class GrpcMessages {
 
   /**
    * All consumers share one connection, so a pop would keep taking messages for a consumer that has left. It is
-   * therefore withdrawn. A broker of release 0.4 cannot do that, and gets a series of short pops.
+   * therefore withdrawn.
    */
-  private async pop(request: ReceiveRequest, call: StreamingCall, fields: Fields): Promise<RemotingCommand> {
+  private pop(request: ReceiveRequest, call: StreamingCall, fields: Fields): Promise<RemotingCommand> {
     const { messageQueue, longPollingTimeout, caller } = request;
-    let leftMs = pollMsOf(longPollingTimeout, call.remainingMs);
-    const until = performance.now() + leftMs;
-    const longPop = new LongPop(until);
+    const pollMs = pollMsOf(longPollingTimeout, call.remainingMs);
+    const longPop = new LongPop(performance.now() + pollMs);
     if (call.isCancelled()) longPop.withdraw();
     call.onCancelled(() => longPop.withdraw());
-    for (;;) {
-      const pollMs = Math.min(leftMs, popMsMax);
-      const answer = await this.routes.sendToLeader(
-        messageQueue.topic.name,
-        routeNamed(messageQueue.broker?.name),
-        { code: requests.popMessage, caller, longPop, fields: { ...fields, pollTime: String(pollMs) } },
-        { ...leaderTimeouts, responseMsMax: leftMs + leaderTimeouts.responseMsMax },
-      );
-      leftMs = Math.min(leftMs - pollMs, Math.floor(until - performance.now()));
-      const keepsWaiting = leftMs > 0 && !call.isCancelled() && !this.routes.arePollsEnded;
-      if (answer.code !== responseCodes.pullNotFound || !keepsWaiting) return answer;
-    }
+    return this.routes.sendToLeader(
+      messageQueue.topic.name,
+      routeNamed(messageQueue.broker?.name),
+      { code: requests.popMessage, caller, longPop, fields },
+      { ...leaderTimeouts, responseMsMax: pollMs + leaderTimeouts.responseMsMax },
+    );
   }
 
   /** Yields one message at a time, because a body may grow when it is decompressed. */
@@ -230,8 +220,6 @@ export class GrpcMessages {
     const fetch = async (): Promise<readonly ParkedMessage[]> => {
       const list = { code: requests.listParkedLeases, fields, caller };
       const answer = await this.routes.sendToLeader(topic.name, routeNamed(broker), list, leaderTimeouts);
-      // A broker of release 0.4 keeps the messages invisible without a proxy.
-      if (answer.code === responseCodes.unknownRequest) return [];
       if (answer.code !== responseCodes.success) throw new LogError("unavailable", statusOf(answer).message);
       return fromJson<ParkedLease[]>(answer.body).map((lease) => {
         const receiptHandle = receiptHandleOf({ group: broker, receipt: lease.receipt });

@@ -9,7 +9,7 @@ import {
 } from "../../../../core/broker/client/topic-route.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../../../../core/broker/limits.ts";
 import { RoundRobin } from "../../../../core/broker/produce/round-robin.ts";
-import { proxyProducerGroups, requests, responseCodes } from "../../../../core/broker/protocol/codes.ts";
+import { requests, responseCodes } from "../../../../core/broker/protocol/codes.ts";
 import { commitLogOffsetOf } from "../../../../core/broker/protocol/message.ts";
 import type { RemotingCommand } from "../../../../core/broker/protocol/remoting.ts";
 import { bytesOf } from "../../../../core/broker/protocol/shapes.ts";
@@ -107,7 +107,7 @@ export class GrpcSends {
     const { name: topic } = message.topic;
     const { messageId, bornTimestamp, messageGroup, messageType } = message.systemProperties;
     const fields = {
-      a: proxyProducerGroups.current,
+      a: "grpc-proxy",
       b: topic,
       e: "-1",
       f: "0",

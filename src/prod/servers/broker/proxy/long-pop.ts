@@ -24,7 +24,7 @@ export class LongPop {
     this.until = until;
   }
 
-  /** For a pop that is sent now. A broker of release 0.4 ignores them. */
+  /** For a pop that is sent now. */
   get fields(): Fields {
     return {
       popId: this.popId,
@@ -51,7 +51,7 @@ export class LongPop {
 
   private async repeat(pop: SentPop): Promise<void> {
     try {
-      // After any failure, the pop ends soon too: the broker is old, has stepped down, or is disconnected.
+      // After any failure, the pop ends soon too: the broker has stepped down or is disconnected.
       while (this.current === pop && (await pop.withdraw()).code === responseCodes.success)
         await pause(repeatMs, undefined, { ref: false });
     } catch (error) {

@@ -33,8 +33,6 @@ export const entryKinds = {
   take: 4,
   receipt: 5,
   deleteTopic: 6,
-  expire: 7,
-  upgradeToTwo: 8,
   trim: 9,
   postpone: 10,
   upgradeToThree: 11,

@@ -33,10 +33,9 @@ export type Command =
   | ({ readonly kind: "checks" } & Checks)
   | ({ readonly kind: "locks" } & LockChange)
   | { readonly kind: "deleteTopic"; readonly name: string }
-  | { readonly kind: "upgrade"; readonly format: 2 | 3 | 4 | 5 }
+  | { readonly kind: "upgrade"; readonly format: 3 | 4 | 5 }
   | { readonly kind: "trim"; readonly trim: Trim }
-  | { readonly kind: "postpone"; readonly postponement: Postponement }
-  | { readonly kind: "expire"; readonly before: number };
+  | { readonly kind: "postpone"; readonly postponement: Postponement };
 
 export function readCommand(body: Uint8Array): Command {
   const content = body.subarray(1);
@@ -59,10 +58,6 @@ export function readCommand(body: Uint8Array): Command {
       return { kind: "receipt", receipt: parse(content) };
     case entryKinds.deleteTopic:
       return { kind: "deleteTopic", name: parse(content) };
-    case entryKinds.expire:
-      return { kind: "expire", before: parse(content) };
-    case entryKinds.upgradeToTwo:
-      return { kind: "upgrade", format: 2 };
     case entryKinds.upgradeToThree:
       return { kind: "upgrade", format: 3 };
     case entryKinds.upgradeToFour:

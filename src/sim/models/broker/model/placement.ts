@@ -24,7 +24,7 @@ export function placed(state: StateModel, message: Message, id: number): Message
 
 export function isMisplaced(state: StateModel, message: Message, note: MessageNote): boolean {
   const [topic, id] = [state.topics.get(message.topic), note.released ?? note.commits];
-  if (state.format < 4 || topic === undefined) return false;
+  if (topic === undefined) return false;
   if (id !== undefined) return placed(state, message, id).queue !== message.queue;
   if (note.hashed) return spread(topic, hash(message.properties["__SHARDINGKEY"])) !== message.queue;
   return (note.due ?? note.half) === undefined && message.queue >= topic.readQueues;

@@ -25,7 +25,7 @@ import { groupsOf, undeliveredFrom, wouldLose } from "./unfinished.ts";
 export interface Queued {
   /** With both of its offsets. */
   readonly message: Message;
-  /** Its store time, or its predecessor's if that is later: in format 3, by at most a second. */
+  /** Its store time, or its predecessor's if that is later, by at most a second. */
   readonly time: number;
   readonly tag: number;
   readonly order: number;
@@ -115,20 +115,18 @@ export class StateModel {
   readonly subscriptions: Map<string, Subscription> = new Map();
   /** Due times by commit log offset. */
   readonly delayed: Map<number, number> = new Map();
-  format: 1 | 2 | 3 | 4 | 5 = 1;
-  /** In format 2: the entry that set each due time, the number of sweeps, and the count that the entries imply. */
+  format: 1 | 3 | 4 | 5 = 1;
+  /** The entry that set each due time, the number of sweeps, and the count that the entries imply. */
   readonly scheduledBy: Map<number, number> = new Map();
   sweeps = 0;
-  /** The upgrade to format 4, from which scheduled retries are counted. */
-  countedFrom: number = Number.POSITIVE_INFINITY;
-  /** In format 3: the latest copy of each delayed message, and the latest of them all. */
+  /** The latest copy of each delayed message, and the latest of them all. */
   readonly copies: Map<number, number> = new Map();
   lastCopy = -1;
-  /** In format 3: the commit log offsets at which each topic was deleted. */
+  /** The commit log offsets at which each topic was deleted. */
   private readonly deletedAt = new Map<string, readonly number[]>();
-  /** In format 4: the last change that gave the message groups of each topic other queues. */
+  /** The last change that gave the message groups of each topic other queues. */
   readonly remappedAt: Map<string, number> = new Map();
-  /** In format 4: the last change of each queue lock, and its holder since then. */
+  /** The last change of each queue lock, and its holder since then. */
   readonly locks: Map<string, { readonly client?: string; readonly version: number }> = new Map();
   private scheduledCount = 0;
   readonly transactions: TransactionsModel = new TransactionsModel();
@@ -205,10 +203,6 @@ export class StateModel {
     return this.format === 1 ? this.delayed.size : this.scheduledCount;
   }
 
-  get admitsDelayed(): boolean {
-    return this.format > 1 || this.delayed.size < this.capacity.delayedMax;
-  }
-
   apply(commitLogOffset: number, command: Command): Outcome {
     switch (command.kind) {
       case "message":
@@ -235,13 +229,10 @@ export class StateModel {
         return void this.reset(command.reset);
       case "deleteTopic":
         return void this.deleteTopic(command.name, commitLogOffset);
-      case "expire":
-        return this.format === 1 ? void this.expire(command.before) : undefined;
       case "trim":
         return void this.trim(command.trim);
       case "upgrade": {
         const inMemory = this.format === 1 ? this.delayed : [];
-        if (command.format >= 4) this.countedFrom = Math.min(this.countedFrom, commitLogOffset);
         if (command.format > this.format) this.format = command.format;
         for (const [at, due] of inMemory) this.schedule(at, due, commitLogOffset);
         return undefined;
@@ -277,7 +268,7 @@ export class StateModel {
         this.subscription(one.group, one.topic),
         this.readQueues(one.topic)[one.queue],
       ];
-      if (this.format === 1 || subscription === undefined || queue === undefined) continue;
+      if (subscription === undefined || queue === undefined) continue;
       // A consumer cannot have pulled an expired message.
       const first = one.isProgress ? queue.first : 0;
       const stays = ({ offset }: Delivery): boolean => offset < first || (advances && offset >= one.offset);
@@ -325,7 +316,7 @@ export class StateModel {
 
   private updateTopic({ isForced, ifAbsent, ...topic }: TopicUpdate, at: number): Outcome {
     const { name } = topic;
-    const former = this.format < 4 ? undefined : this.topics.get(name);
+    const former = this.topics.get(name);
     if (former !== undefined && (ifAbsent || (!isForced && isUnsafe(this, topic)))) return "stale";
     if (former !== undefined && isRemapped(former, topic)) this.remappedAt.set(name, at);
     this.topics.set(name, topic);
@@ -340,13 +331,11 @@ export class StateModel {
   private deleteTopic(name: string, at: number): void {
     this.remappedAt.delete(name);
     for (const key of this.losses.keys()) if (key.endsWith(`/${name}`)) this.losses.delete(key);
-    if (this.topics.delete(name) && this.format >= 3)
-      this.deletedAt.set(name, [...(this.deletedAt.get(name) ?? []), at]);
+    if (this.topics.delete(name)) this.deletedAt.set(name, [...(this.deletedAt.get(name) ?? []), at]);
     this.deletions.set(name, this.generation(name) + 1);
     for (const [key, position] of this.offsets) {
       if (position.topic !== name) continue;
-      if (this.format >= 3) this.resets.set(key, { ...position, offset: 0 });
-      else this.resets.delete(key);
+      this.resets.set(key, { ...position, offset: 0 });
     }
     for (const table of [this.queues, this.offsets, this.subscriptions])
       for (const [key, { topic }] of table) if (topic === name) table.delete(key);
@@ -395,7 +384,7 @@ export class StateModel {
       this.deletedAt.delete(name);
       for (const [key, { topic }] of this.resets) if (topic === name) this.resets.delete(key);
     }
-    for (const one of this.format < 4 ? [] : this.subscriptions.values()) {
+    for (const one of this.subscriptions.values()) {
       const kept = one.open.filter(
         ({ queue, offset, until, copy }) =>
           offset >= this.queue(one.topic, queue).first ||
@@ -410,14 +399,12 @@ export class StateModel {
 
   private schedule(message: number, due: number, entry: number): void {
     this.delayed.set(message, due);
-    if (this.format === 1) return;
     this.scheduledBy.set(message, entry);
     this.scheduledCount += 1;
   }
 
   /** A message is released at most once, whatever its entry claims. */
   private unschedule(message: number, sweep: Sweep | undefined): boolean {
-    if (this.format === 1) return this.delayed.delete(message);
     if (sweep?.sequence !== this.sweeps || sweep.upTo < this.lastCopy || !this.delayed.delete(message))
       return false;
     this.sweeps += 1;
@@ -494,7 +481,7 @@ export class StateModel {
     const setBackMs = Math.max(0, (previous?.time ?? 0) - message.storedAt);
     queue.all.push({
       message: { ...message, queueOffset },
-      time: message.storedAt + (this.format >= 3 && setBackMs > 1_000 ? 0 : setBackMs),
+      time: message.storedAt + (setBackMs > 1_000 ? 0 : setBackMs),
       tag: hash(message.properties["TAGS"]),
       order: hash(message.properties["__SHARDINGKEY"]),
       format: this.format,
@@ -519,8 +506,7 @@ export class StateModel {
     if (!this.topics.has(retryTopic)) this.topics.set(retryTopic, plainTopic(retryTopic, 1));
     const queues = this.readQueues(take.topic);
     for (const { id } of queues) this.resets.delete(`${take.group}/${take.topic}/${id}`);
-    const windows =
-      this.format === 1 ? queues.map(wholeOf) : (take.scans ?? []).flatMap((one) => windowsOf(queues, one));
+    const windows = (take.scans ?? []).flatMap((one) => windowsOf(queues, one));
     return this.deliver(
       this.subscribe(take.group, take.topic),
       this.subscription(take.group, retryTopic),
@@ -582,7 +568,7 @@ export class StateModel {
       now: only === undefined ? now : -1,
       countMax: count + 1,
       invisibleMs: 0,
-      ...(this.format >= 4 && { openMax }),
+      openMax,
     };
     const retries = this.subscription(group, `%RETRY%${group}`);
     return (
@@ -606,10 +592,8 @@ export class StateModel {
         .filter((one) => one.until <= take.now && (holder === subscription || one.origin === take.topic))
         .map((one) => ({ holder, one })),
     );
-    if (this.format >= 4) {
-      lapsed.sort(({ one: a }, { one: b }) => a.until - b.until || a.queue - b.queue || a.offset - b.offset);
-      lapsed.length = Math.min(lapsed.length, take.countMax);
-    }
+    lapsed.sort(({ one: a }, { one: b }) => a.until - b.until || a.queue - b.queue || a.offset - b.offset);
+    lapsed.length = Math.min(lapsed.length, take.countMax);
     for (const { holder, one } of lapsed) {
       if (taken.length >= take.countMax) break;
       if (taken.includes(one)) continue;
@@ -619,9 +603,8 @@ export class StateModel {
         parking: __,
         ...delivery
       } = { ...one, attempt: one.attempt + 1, until: take.now + take.invisibleMs };
-      const queue =
-        this.format >= 4 ? this.queue(holder.topic, one.queue) : this.readQueues(holder.topic)[one.queue];
-      const isGone = one.offset < (queue?.first ?? 0) && (copy === undefined || copy.at < this.expired);
+      const queue = this.queue(holder.topic, one.queue);
+      const isGone = one.offset < queue.first && (copy === undefined || copy.at < this.expired);
       holder.open.splice(
         holder.open.indexOf(one),
         1,

@@ -16,7 +16,6 @@ export class AdoptionModel {
   }
 
   proposed({ group, openMax }: Adoption): (() => void) | string {
-    if (this.context.state().format < 4) return "retries are adopted before format 4";
     if (openMax !== this.context.unacknowledgedMax)
       return "the adoption does not carry the limit of this broker";
     this.neglected.delete(group);
@@ -42,7 +41,7 @@ export class AdoptionModel {
   tick(groups: readonly string[]): void {
     const { context, neglected } = this;
     const { failures, reads } = context.log;
-    const isAble = context.state().format >= 4 && context.isServing() && failures === this.failures;
+    const isAble = context.isServing() && failures === this.failures;
     const step = Number(reads === 0 && this.inFlight === 0);
     this.failures = failures;
     this.neglected = new Map();

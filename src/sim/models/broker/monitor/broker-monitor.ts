@@ -6,18 +6,13 @@ import type { BrokerService } from "../../../../core/broker/service.ts";
 import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../../core/io/wire.ts";
-import {
-  carryingFormatVersion,
-  indexedBrokerFormatVersion,
-  keptBacklogFormatVersion,
-  sharedProgressFormatVersion,
-} from "../../../../core/storage/format/format.ts";
+import { keptBacklogFormatVersion } from "../../../../core/storage/format/format.ts";
 import { aboutGroup, groupName } from "../describe.ts";
 import { codes, decisions } from "../model/codes.ts";
 import { type Command, plainTopic, topicExtras } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
-import { isRemapped, isUnsafe } from "../model/placement.ts";
+import { isUnsafe } from "../model/placement.ts";
 import { query } from "../model/queries.ts";
 import { type Expected, forbidden, notServing, outcomeUnknown, success } from "../model/responses.ts";
 import { expectDenial, withinOrigins } from "./access.ts";
@@ -44,14 +39,6 @@ import { SendModel } from "./sends.ts";
 import { TimerModel } from "./timers.ts";
 import { offsetsOf, TransactionMonitor } from "./transactions.ts";
 import type { Fail } from "./violations.ts";
-
-/** The directory format that each broker format needs. */
-const directoryFormats = {
-  2: indexedBrokerFormatVersion,
-  3: carryingFormatVersion,
-  4: sharedProgressFormatVersion,
-  5: keptBacklogFormatVersion,
-};
 
 export interface MonitorOptions
   extends Pick<
@@ -299,6 +286,8 @@ export class BrokerMonitor implements ServerModel {
           [aboutGroup],
           "the broker serves before it has committed an entry as the leader",
         );
+      if (this.context.state().format < 4)
+        this.fail("broker-leadership", [aboutGroup], "the broker serves in the format of an earlier release");
       this.term = this.barrierTerm ?? 0;
     } else {
       if (this.leads() && !this.isStopped)
@@ -374,6 +363,11 @@ export class BrokerMonitor implements ServerModel {
     }
     if (first !== undefined && offsetsOf(first).length > 0) return this.transactions.proposed(commands);
     switch (first?.kind) {
+      case "upgrade":
+        if (first.format === 5 && !this.options.mayUpgrade(keptBacklogFormatVersion))
+          return "the group upgrades while a member runs an older version";
+        // Before the broker serves, the entry takes the place of the barrier.
+        return this.isServing() ? this.timers.busy() : this.unannounced([{ kind: "barrier" }]);
       case "barrier":
         this.barriers += 1;
         return (result) => {
@@ -384,9 +378,6 @@ export class BrokerMonitor implements ServerModel {
           this.barrierTerm = entries.get((result.stored[0]?.commitLogOffset ?? 0) - base)?.term;
           this.unreadyTicks = 0;
         };
-      case "expire":
-        this.retention.expires(first.before);
-        return this.timers.expire(first.before, this.retainedFrom());
       case "trim":
         if (first.trim.keepsUnfinished)
           return (
@@ -394,10 +385,6 @@ export class BrokerMonitor implements ServerModel {
           );
         this.retention.expires(first.trim.before);
         return this.timers.trim(first.trim, this.retainedFrom());
-      case "upgrade":
-        return this.options.mayUpgrade(directoryFormats[first.format])
-          ? this.timers.busy()
-          : "the group upgrades while a member runs an older version";
       case "postpone":
         return this.timers.release(commands);
       case "locks":
@@ -454,7 +441,7 @@ export class BrokerMonitor implements ServerModel {
   }
 
   private mayForward(link: MonitoredLink, { code, fields }: Frame): boolean {
-    if (!isForwardable(this.context, code)) return false;
+    if (!isForwardable(code)) return false;
     return code !== requests.updateConsumerOffset || this.consumers.isLiveCommit(link, fields);
   }
 
@@ -497,22 +484,14 @@ export class BrokerMonitor implements ServerModel {
     const ifAbsent = updates[0]?.["ifAbsent"] === "true";
     const existed = { code: codes.success, fields: { existed: "true" } };
     if (ifAbsent && topics.some(({ name }) => state.topics.has(name))) return existed;
-    if (state.format === 1 && topics.some((topic) => "order" in topic || "attributes" in topic))
-      return notServing;
     if (!topics.every(({ name }) => state.admitsTopic(name))) return forbidden;
     for (const topic of topics.filter((_, at) => !isForced[at])) {
-      const former = state.topics.get(topic.name) ?? topic;
-      if (state.format < 4 && (topic.readQueues < former.readQueues || isRemapped(former, topic)))
-        return notServing;
       if (isUnsafe(state, topic)) return { code: codes.illegalOperation };
     }
     const commands = topics.map(
       (topic, at): Command => ({
         kind: "topic",
-        topic:
-          state.format < 4
-            ? topic
-            : { ...topic, ...(isForced[at] && { isForced: true }), ...(ifAbsent && { ifAbsent }) },
+        topic: { ...topic, ...(isForced[at] && { isForced: true }), ...(ifAbsent && { ifAbsent }) },
       }),
     );
     return afterWrite(this.write(...commands), (stored) => {
@@ -620,7 +599,6 @@ export class BrokerMonitor implements ServerModel {
         return afterWrite(write, receiptResponse);
       }
       case requests.ackMessages: {
-        if (context.state().format < 4) return { code: codes.unknownRequest };
         const texts = (fields["receipts"] ?? "").split(" ");
         const receipts = texts.map((extraInfo) => receiptIn(context, { ...fields, extraInfo }));
         const write = this.write({ kind: "acknowledgements", receipts });
@@ -637,7 +615,7 @@ export class BrokerMonitor implements ServerModel {
         const receipt = {
           ...receiptIn(context, fields),
           until: context.nowMs() + Number(fields["invisibleTime"]),
-          ...(fields["retry"] === "true" && context.state().format >= 4 && { hasFailed: true as const }),
+          ...(fields["retry"] === "true" && { hasFailed: true as const }),
           ...(client !== undefined && { parking: { client, attemptId } }),
         };
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);

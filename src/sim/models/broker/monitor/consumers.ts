@@ -206,7 +206,7 @@ export class ConsumerModel {
       topic,
       queue,
       offset: Number(commitOffset),
-      ...(isConsumer && state.format >= 4 && { isProgress: true }),
+      ...(isConsumer && { isProgress: true }),
     });
     return afterWrite(this.batch.write, () => response);
   }
@@ -229,7 +229,7 @@ export class ConsumerModel {
     return afterConfirmation(context, [codes.success, codes.notFound], () => {
       const [state, queue] = [context.state(), Number(queueId)];
       const [committed, { first, all }] = [state.committed(group, topic, queue), state.queue(topic, queue)];
-      const popped = state.format < 4 ? undefined : state.subscription(group, topic);
+      const popped = state.subscription(group, topic);
       const next = popped?.next[queue];
       const open = (popped?.open ?? []).filter((one) => one.queue === queue && one.offset >= first);
       if (next !== undefined)

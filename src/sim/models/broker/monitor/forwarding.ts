@@ -25,8 +25,8 @@ const consumerRequests: readonly number[] = [
   requests.unlockQueues,
 ];
 
-export const isForwardable = (context: MonitorContext, code: number): boolean =>
-  producerRequests.includes(code) || (consumerRequests.includes(code) && context.state().format >= 4);
+export const isForwardable = (code: number): boolean =>
+  producerRequests.includes(code) || consumerRequests.includes(code);
 
 interface Diverted {
   readonly request: Frame;

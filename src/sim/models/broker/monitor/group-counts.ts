@@ -21,13 +21,12 @@ export function expectCounts(context: MonitorContext, topic: string): Expected {
     const scheduled = [...state.delayed.keys()].filter((id) => {
       const message = context.history.messages.get(id);
       return (
-        id > state.countedFrom &&
         message?.topic === `%RETRY%${group}` &&
         message.properties["RETRY_TOPIC"] === topic &&
         !state.isOrphan(id, message)
       );
     });
-    const limit = state.format < 4 ? context.history.capacity.inFlightMax : context.unacknowledgedMax;
+    const limit = context.unacknowledgedMax;
     return {
       group,
       topic,

@@ -4,7 +4,7 @@ import { codes } from "../model/codes.ts";
 import type { Command } from "../model/commands.ts";
 import { type Frame, parse } from "../model/frames.ts";
 import { customized, existingGroups, withDefaults } from "../model/groups.ts";
-import { forbidden, notServing } from "../model/responses.ts";
+import { forbidden } from "../model/responses.ts";
 import { afterWrite, type MonitorContext } from "./context.ts";
 import type { Expectation } from "./link.ts";
 import type { Write } from "./log-tap.ts";
@@ -49,7 +49,6 @@ export class ConsumerGroupModel {
     const { context, free } = this;
     const [state, existing] = [context.state(), groupsOf(context)];
     const isInFlight = (write: Write | undefined) => write !== undefined && write.result === undefined;
-    if (state.format === 1) return;
     if (!state.groups.isComplete && !isInFlight(this.completion)) {
       const earlier = [...existing.keys()].filter((name) => !state.groups.settings.has(name)).sort();
       const groups = earlier.slice(0, free).map((name) => ({ name, settings: existing.get(name) ?? {} }));
@@ -91,7 +90,6 @@ export class ConsumerGroupModel {
   }
 
   private change(command: Command): Expectation {
-    if (this.context.state().format === 1) return notServing;
     this.use([]);
     return afterWrite(this.write(command));
   }

@@ -18,7 +18,6 @@ export interface SeenGrant {
   readonly client: string;
   /** When its request arrived, in true time. */
   readonly since: Micros;
-  readonly format: number;
 }
 
 /** Checks that no two clients rely on one queue lock, and that a free or abandoned lock is granted. */
@@ -36,8 +35,7 @@ export class LockMonitor {
   }
 
   /** As `LogObserver.unannounced`. */
-  proposed(): ((result: AppendResult) => void) | string {
-    if (this.context.state().format < 4) return "locks are logged before every member can read them";
+  proposed(): (result: AppendResult) => void {
     this.appendsInFlight += 1;
     return (result) => {
       this.appendsInFlight -= 1;
@@ -60,10 +58,7 @@ export class LockMonitor {
           code === codes.success || this.failures > failures ? undefined : "the unlock fails",
       };
     }
-    const grant = { client, since: context.history.now(), format: context.state().format };
-    // Before format 4, a leader of a group without topics assumes that nothing is locked.
-    const isProtected =
-      grant.format >= 4 || request.mqSet.every(({ topic }) => context.state().topics.has(topic));
+    const grant = { client, since: context.history.now() };
     const available = new Map(
       keys.filter((key) => this.isAvailable(key, client)).map((key) => [key, this.changedAt(key)]),
     );
@@ -76,7 +71,7 @@ export class LockMonitor {
         if (isLate) return undefined;
         const { lockOKMQSet: mqSet } = parse<{ lockOKMQSet: LockRequest["mqSet"] }>(response.body);
         const granted = lockKeys({ ...request, mqSet });
-        for (const key of granted) this.granted(key, grant, isProtected);
+        for (const key of granted) this.granted(key, grant);
         const denied = [...available].find(
           ([key, at]) => !granted.includes(key) && this.changedAt(key) === at,
         );
@@ -102,15 +97,13 @@ export class LockMonitor {
     return now > this.unloggedAt + 2 * lockTime && (holder === undefined || now > at + lockTime);
   }
 
-  private granted(key: string, grant: SeenGrant, isProtected: boolean): void {
+  private granted(key: string, grant: SeenGrant): void {
     const { history, fail } = this.context;
     const last = history.seenGrants.get(key);
     const age = history.now() - (last?.since ?? 0);
-    // A lock from before the upgrade is logged only when it is renewed.
-    const isKept = last !== undefined && (last.format >= 4 || this.context.state().format < 4);
-    if (isKept && last.client !== grant.client && age * driftMax < relianceTime)
+    if (last !== undefined && last.client !== grant.client && age * driftMax < relianceTime)
       fail("broker-lock", [aboutLock(key)], `${grant.client} gets it while ${last.client} relies on it`);
-    if (isProtected) history.seenGrants.set(key, grant);
+    history.seenGrants.set(key, grant);
   }
 
   tick(): void {

@@ -187,7 +187,6 @@ export class PopModel {
     const filter = filterFor(exp, expType);
     if (!context.state().topics.has(topic)) return noTopic;
     if (filter === undefined) return invalidFilter;
-    if (typeof filter === "function" && context.state().format === 1) return notServing;
     if (!context.state().admitsTopic(`%RETRY%${group}`)) return forbidden;
     const countMax = Math.max(1, Math.min(32, Number(maxMsgNums) || 1));
 
@@ -376,7 +375,7 @@ export class PopModel {
       return `no pending pop calls for ${JSON.stringify(take)}`;
     const starved = take.scans && this.starvedQueue(take.scans);
     if (starved !== undefined) return `queue ${starved} has a backlog, but no take begins with it`;
-    if (take.openMax !== (this.context.state().format < 4 ? undefined : this.context.unacknowledgedMax))
+    if (take.openMax !== this.context.unacknowledgedMax)
       return "the take does not carry the limit of this broker";
     if (this.isStarvedByRetries(take)) return "two takes in a row go to retries, while new messages wait";
     if (this.isRedundant(take)) return "the take can deliver only what a take in flight delivers";

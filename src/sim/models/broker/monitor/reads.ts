@@ -86,8 +86,7 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
     .some((one) => one.link === link && one.data?.messageModel === "BROADCASTING");
   /** A pull that starts at an unacknowledged message gets no acknowledged one. */
   const owedNow = () => {
-    const popped =
-      context.state().format < 4 || isBroadcast ? undefined : context.state().subscription(group, topic);
+    const popped = isBroadcast ? undefined : context.state().subscription(group, topic);
     const later = (popped?.open ?? [])
       .filter((one) => one.queue === id && one.offset >= offset)
       .sort((a, b) => a.offset - b.offset);

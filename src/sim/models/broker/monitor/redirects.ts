@@ -19,9 +19,7 @@ export function withRedirects(
     "check" in usual ? usual : { check: (response) => mismatch(response, usual), mayWait: () => false };
   const stepDowns = context.stepDowns();
   const isDiverted = (): boolean =>
-    fields["subVersion"] !== undefined &&
-    context.state().format >= 4 &&
-    (!isServed || context.stepDowns() > stepDowns);
+    fields["subVersion"] !== undefined && (!isServed || context.stepDowns() > stepDowns);
   let ticksLeft = context.ticksFor(2 * second);
   return {
     abandoned: () => pending.abandoned?.(),
@@ -30,7 +28,7 @@ export function withRedirects(
       const { suggestWhichBrokerId: id, nextBeginOffset } = response.fields;
       if (isDiverted() && response.code === codes.pullAgain && nextBeginOffset === fields["queueOffset"])
         return void pending.abandoned?.();
-      const isOwn = id === String(followerId) && context.state().format >= 4;
+      const isOwn = id === String(followerId);
       const asLeader = { ...response, fields: { ...response.fields, suggestWhichBrokerId: "0" } };
       return pending.check(isOwn ? asLeader : response, isLate);
     },

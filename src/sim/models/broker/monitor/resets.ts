@@ -5,7 +5,7 @@ import { groupName as brokerName } from "../describe.ts";
 import { codes } from "../model/codes.ts";
 import { type Fields, type Frame, oneWayFlag } from "../model/frames.ts";
 import { offsetByTime } from "../model/queries.ts";
-import { forbidden, mismatch, noTopic, notServing } from "../model/responses.ts";
+import { forbidden, mismatch, noTopic } from "../model/responses.ts";
 import type { Queue, StateModel } from "../model/state.ts";
 import { afterWrite, type MonitorContext } from "./context.ts";
 import { groupsOf } from "./groups.ts";
@@ -63,7 +63,6 @@ export class ResetModel {
     const { context } = this;
     const { log } = context;
     const state = context.state();
-    if (state.format === 1) return notServing;
     if (!state.topics.has(topic)) return noTopic;
     if (!groupsOf(context).has(group) && !state.topicsOf(group).includes(topic))
       return { code: codes.noGroup };
@@ -124,7 +123,6 @@ export class ResetModel {
   clone({ srcGroup = "", destGroup: group = "", topic: only, offline }: Fields): Expectation {
     const { context } = this;
     const [state, subscribed] = [context.state(), context.clients().subscriptions(srcGroup)];
-    if (state.format === 1) return notServing;
     const offsets = [...state.topicsOf(srcGroup)]
       .sort()
       .filter((topic) => topic === (only ?? topic))

@@ -97,7 +97,7 @@ export class MessageRetentionModel {
           this.popped().map(({ delivery }) => delivery),
         );
     const start = starts.findLast((offset) => offset <= needed);
-    if (start === undefined || context.state().format < 3) return;
+    if (start === undefined) return;
     const retries = this.popped().filter(({ delivery }) => invisible.get(start)?.includes(delivery));
     this.checkKept(retries, context.logStart(), start);
     // From format 5, the queues have been trimmed already, and the model has refused any trim that loses a message.
@@ -158,7 +158,6 @@ export class MessageRetentionModel {
   problemOfCopies(commands: readonly Command[], legacyStart: number): string | undefined {
     const { releaseBytesMax, history } = this.context;
     const copies: Message[] = [];
-    if (this.context.state().format < 3) return "a message is carried forward before format 3";
     for (const command of commands) {
       if (command.kind !== "message" || command.note.carries === undefined)
         return "another entry is among the copies";
@@ -237,11 +236,9 @@ export class MessageRetentionModel {
    * copy much.
    */
   private mayHold(start: number): boolean {
-    const { format, subscriptions } = this.context.state();
+    const { format } = this.context.state();
     const smallBytes = format < 5 ? 0 : this.context.history.capacity.smallBacklogBytes;
     if (!this.isForced(start) && this.backlogBytesBefore(start) > smallBytes) return true;
-    const inFlight = [...subscriptions.values()].flatMap(({ open }) => open);
-    if (format < 3) return inFlight.length > 0 || this.waiting().some(({ location }) => location < start);
     for (const [index, { command }] of this.context.history.entries)
       if (command.kind === "message" && command.note.carries !== undefined)
         return this.context.history.base + index < start;

@@ -90,12 +90,14 @@ export function problemOfMove(context: MonitorContext, command: Command): string
 function withPoppedAttempts(context: MonitorContext, group: string, message: Message): Message {
   const state = context.state();
   const { first, all } = state.queue(message.topic, message.queue);
-  const popped = (state.format < 4 ? undefined : state.subscription(group, message.topic))?.open.find(
-    ({ queue, offset }) =>
-      queue === message.queue &&
-      offset >= first &&
-      all[offset]?.message.commitLogOffset === message.commitLogOffset,
-  );
+  const popped = state
+    .subscription(group, message.topic)
+    ?.open.find(
+      ({ queue, offset }) =>
+        queue === message.queue &&
+        offset >= first &&
+        all[offset]?.message.commitLogOffset === message.commitLogOffset,
+    );
   return { ...message, reconsumed: popped?.attempt ?? message.reconsumed };
 }
 
@@ -126,7 +128,6 @@ function replayOf(
 export function expectSendBack(context: MonitorContext, fields: Fields, isReplay = false): Expectation {
   const { log, history } = context;
   const receipt = fields["extraInfo"] === undefined ? undefined : receiptIn(context, fields);
-  if (isReplay && context.state().format < 4) return notServing;
   if (isReplay && receipt?.topic !== `%DLQ%${receipt?.group}`) return { code: codes.illegalMessage };
   const commitLogOffset =
     receipt === undefined
@@ -152,7 +153,6 @@ export function expectSendBack(context: MonitorContext, fields: Fields, isReplay
       message.reconsumed >= Number(fields["maxReconsumeTimes"] ?? retryMaxTimes);
     const topic = `${isDead ? "%DLQ%" : "%RETRY%"}${receipt?.group ?? fields["group"]}`;
     if (!isDead && state.isOrphan(commitLogOffset, message)) return success;
-    if (!isDead && !state.admitsDelayed) return notServing;
     if (!state.admitsTopic(topic)) return forbidden;
     const due = context.nowMs() + levelMs(level > 0 ? level : 3 + message.reconsumed, history.delayLevels);
     return copyCommand(

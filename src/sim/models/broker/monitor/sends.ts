@@ -117,7 +117,6 @@ export class SendModel {
         half = expected;
       }
       const delayMs = delayMsOf(properties, now, context.history.delayLevels);
-      if (!(delayMs <= 0) && !state.admitsDelayed) return notServing;
       if (!isDead && !(delayMs <= context.delayMsMax)) return illegal;
       dues.push(!isDead && delayMs > 0 ? now + delayMs : undefined);
     }

@@ -31,8 +31,6 @@ export class TimerModel {
   private releaseTicks = 0;
   /** The message for which `releaseTicks` counts. */
   private overdue: number | undefined;
-  /** In format 1: the idle ticks for which each due message has waited since its last failed read. */
-  private postponed = new Map<number, number>();
   private expiryTicks = 0;
   private failures = 0;
   private indexFailures = 0;
@@ -98,26 +96,19 @@ export class TimerModel {
     return this.checkOrder(message, sweep);
   }
 
-  /** In format 2, a message that is overtaken would never be released. */
+  /** A message that is overtaken would never be released. */
   private checkOrder(message: number, sweep: Sweep | undefined): string | undefined {
-    const { log } = this.context;
     const state = this.context.state();
     const due = state.delayed.get(message);
+    if (sweep === undefined) return `the release of message ${message} has no position in the schedule`;
     this.proposed.add(message);
     // Another leader may have released it while this broker read it. The entry is then stale.
-    if (
-      due === undefined ||
-      (sweep !== undefined && (sweep.sequence < state.sweeps || sweep.upTo < state.lastCopy))
-    )
-      return undefined;
+    if (due === undefined || sweep.sequence < state.sweeps || sweep.upTo < state.lastCopy) return undefined;
     const isExcused = (at: number): boolean =>
-      sweep === undefined
-        ? log.failedAt.has(at)
-        : this.isLost(at) || (state.scheduledBy.get(at) ?? 0) > sweep.upTo;
+      this.isLost(at) || (state.scheduledBy.get(at) ?? 0) > sweep.upTo;
     if (isExcused(message)) return undefined;
     for (const [other, otherDue] of state.delayed) {
-      const isEarlier =
-        sweep === undefined ? other < message && otherDue <= due : (otherDue - due || other - message) < 0;
+      const isEarlier = (otherDue - due || other - message) < 0;
       if (isEarlier && !this.proposed.has(other) && !isExcused(other))
         return `message ${message} overtakes message ${other}, which was due first`;
     }
@@ -131,7 +122,7 @@ export class TimerModel {
   }
 
   /** @param start where the log starts. */
-  expire(before: number, start: number): (() => void) | string {
+  private expire(before: number, start: number): (() => void) | string {
     this.expiryTicks = 0;
     if (before > Math.max(start, this.context.state().expired))
       return `the messages before ${before} expire, but the log starts at ${start}`;
@@ -160,20 +151,10 @@ export class TimerModel {
     return this.expire(before, start);
   }
 
-  /** The release of other messages is no reason to keep a postponed one waiting. */
-  private checkPostponed(due: readonly number[], isBusy: boolean): void {
-    const { log, ticksFor, fail } = this.context;
-    const waiting = due.filter((at) => log.failedAt.has(at) && !log.hasFailedSince(this.failures, at));
-    this.postponed = new Map(waiting.map((at) => [at, (this.postponed.get(at) ?? 0) + Number(!isBusy)]));
-    for (const [at, ticks] of this.postponed)
-      if (ticks > 2 * ticksFor(postponement))
-        fail("broker-progress", [aboutMessage(at)], "the postponed message is not read again");
-  }
-
   /** A leader that would sleep too long is usually saved by a later message, so the delay itself is seldom seen. */
   checkNextDue(nextDue: number | undefined): void {
     const { context } = this;
-    if (nextDue === undefined || !context.isServing() || context.state().format === 1) return;
+    if (nextDue === undefined || !context.isServing()) return;
     for (const [at, due] of context.state().delayed)
       if (due < nextDue && !this.isLost(at))
         return context.fail(
@@ -190,7 +171,6 @@ export class TimerModel {
     if (!context.isServing()) {
       this.releaseTicks = 0;
       this.expiryTicks = 0;
-      this.postponed.clear();
       return;
     }
     const [state, now] = [context.state(), context.nowMs()];
@@ -200,7 +180,6 @@ export class TimerModel {
     // A query that failed is repeated at the broker's own intervals.
     if (++this.ticks % context.ticksFor(expiryInterval) === 0) this.indexFailures = log.failures;
     const wasPostponed = due.some((at) => log.hasFailedSince(this.failures, at));
-    this.checkPostponed(state.format === 1 ? due : [], isBusy);
     this.failures = log.failures;
     this.releaseTicks = overdue !== this.overdue || isBusy || wasPostponed ? 0 : this.releaseTicks + 1;
     this.overdue = overdue;

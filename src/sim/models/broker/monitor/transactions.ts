@@ -31,7 +31,6 @@ export function expectHalf(
   const { PGROUP: group, UNIQ_KEY: id, CHECK_IMMUNITY_TIME_IN_SECONDS: seconds = "-1" } = properties;
   const afterMs = seconds === "-1" ? messaging.transactionTimeoutMs : 1_000 * Number(seconds);
   if (messaging.rejectsTransactions) return forbidden;
-  if (context.state().format === 1) return notServing;
   const isValid = isPlain && delayMsOf(properties, context.nowMs(), history.delayLevels) <= 0;
   if (!isValid || group === undefined || id === undefined) return { code: codes.illegalMessage };
   if (seconds !== "-1" && !(afterMs <= delayMsMax)) return { code: codes.illegalMessage };

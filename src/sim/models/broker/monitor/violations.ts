@@ -6,7 +6,6 @@ const explanations = {
   "broker-entry": "A broker appends exactly the entries that its requests and timers call for.",
   "broker-index":
     "Every broker's index has each retained message, and is rebuilt from the log when it does not.",
-  "held-format": "While a member has compatibleWith, that release can read every directory of its group.",
   "broker-state": "After each entry, every replica has the outcome and the state of the reference model.",
   "broker-snapshot": "A restored snapshot has the state at which it was taken, and behaves in the same way.",
   "broker-leadership": "A broker serves only as the leader, after it has applied all earlier entries.",

@@ -45,9 +45,6 @@ export const measuredServices: CreateService = (world) => {
     createsGroups: true,
     legacy: undefined,
     hasAcl: false,
-    upgradeAt: 0,
-    carriesFrom: 0,
-    sharesProgressFrom: 0,
     keepsBacklogsFrom: 0,
   });
   const log: Role = { createNode: (spec, ports) => coreNode(spec, ports), groups: [group] };

@@ -129,7 +129,7 @@ export class RestoredGroup {
     const { pending: backup, options } = this;
     if (backup === undefined) return;
     const { group, service } = options;
-    const restore = { service, atMs: Math.floor(clock.wall() / millisecond), skipsPositions: true };
+    const restore = { service, atMs: Math.floor(clock.wall() / millisecond) };
     const attempt = ++this.attempts;
     const directory = `log-${attempt}`;
     const target = { group, node, learners: [], directory, attempt };

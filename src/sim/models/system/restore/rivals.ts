@@ -158,7 +158,7 @@ class Rivals implements SimService {
     if (directory === "restored" && this.backupEnd !== undefined) {
       const learners = this.members.map((member) => member.node).filter((other) => other !== self);
       const source = { directory: "former", last: this.backupEnd };
-      const restore = { service: "log", atMs: 0, skipsPositions: true } as const;
+      const restore = { service: "log", atMs: 0 } as const;
       yield* restoreDirectory(
         ports.disk,
         source,
