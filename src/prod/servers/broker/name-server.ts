@@ -58,7 +58,7 @@ export class NameServerProcess {
       kvConfigPath: valuesFile ?? "",
     };
     const location = (file: string): ValuesLocation => ({
-      disk: new FileDisk(path.resolve(file, "../../.."), turns),
+      disk: new FileDisk(path.resolve(file, "../.."), turns),
       directory: path.basename(path.dirname(file)),
       name: path.basename(file),
     });
