@@ -56,6 +56,7 @@ import { metadataOverload } from "./metadata-overload.ts";
 import { metadataOverloadFaults } from "./metadata-overload-faults.ts";
 import { metadataReplaceDisks } from "./metadata-replace-disks.ts";
 import { minority } from "./minority.ts";
+import { nameServerValues } from "./name-server-values.ts";
 import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
 import { program } from "./program.ts";
@@ -157,6 +158,7 @@ export const scenarios: readonly Scenario[] = [
   streamRetention,
   streamBackup,
   backupLock,
+  nameServerValues,
   retention,
   checkpoint,
   trim,

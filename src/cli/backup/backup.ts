@@ -8,6 +8,7 @@ import { bytesText } from "../../operate/inspect/diagnose/wording.ts";
 import { backUpLedgers } from "../../prod/maintenance/backup/cluster-source.ts";
 import { withBackup } from "../../prod/maintenance/backup/directory.ts";
 import { backUpLog } from "../../prod/maintenance/backup/log-backup.ts";
+import { backUpValues, isFile } from "../../prod/maintenance/backup/values-backup.ts";
 import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
 import { promisedTask } from "../../prod/platform/process/promised.ts";
 import { UsageError } from "../../prod/platform/process/usage-error.ts";
@@ -62,7 +63,7 @@ export function backupProgram(finish: Finish = () => undefined): Command {
     .addOption(
       new Option(
         "--data <directory>",
-        "back up the log node, metadata server or broker with this data directory",
+        "back up the log node, metadata server or broker with this data directory, or the name server with this kvConfigPath",
       ).conflicts(["namespace", "metadata"]),
     )
     .addOption(
@@ -157,11 +158,13 @@ async function backUp(run: ClientRun, values: Values): Promise<void> {
   const manifest = await withMetricsFile(values.metricsFile, to, () =>
     data
       ? withProgress(run, (progress) =>
-          backUpLog(data, to, progress, {
-            ...values,
-            retention: retentionOf(values),
-            timeoutMs: run.timeoutMs,
-          }),
+          isFile(data)
+            ? backUpValues(data, to, progress, retentionOf(values))
+            : backUpLog(data, to, progress, {
+                ...values,
+                retention: retentionOf(values),
+                timeoutMs: run.timeoutMs,
+              }),
         )
       : backUpBookies(run, to, values),
   );

@@ -56,21 +56,24 @@ export function omissionOf({ contents }: Manifest): string | undefined {
       contents.lacks &&
       `the backup lacks ${describeEntries([contents.lacks])}, because no member has some or all of them`
     );
-  if (!contents.acls?.incomplete) return undefined;
+  if (contents.kind === "values" || !contents.acls?.incomplete) return undefined;
   return `the ACLs of ${counted(contents.acls.incomplete, "znode")} could be read only in part, or not at all. Set them again after a restore, or back up with a --login that may change them`;
+}
+
+function contentsText({ contents }: Manifest): string {
+  if (contents.kind === "log") return `entries ${contents.first} to ${contents.last}`;
+  if (contents.kind === "values") return counted(contents.values, "key-value pair");
+  return `${counted(contents.streams, "stream")}, ${counted(contents.ledgers, "ledger")}`;
 }
 
 /** One row for each generation. */
 export function generationsTable(generations: readonly Manifest[]): string {
   const rows = generations.map((one) => {
-    const { contents } = one;
     const flaws = [freshnessOf(one).doubt && "stale", omissionOf(one) && "incomplete"].filter(Boolean);
     return [
       String(one.generation),
       new Date(one.startedAtMs).toISOString(),
-      contents.kind === "log"
-        ? `entries ${contents.first} to ${contents.last}`
-        : `${counted(contents.streams, "stream")}, ${counted(contents.ledgers, "ledger")}`,
+      contentsText(one),
       bytesText(one.bytes),
       flaws.join(", ") || "whole",
     ];
@@ -89,6 +92,8 @@ export function summaryOf(manifest: Manifest): Summary {
   const startedAt = new Date(startedAtMs).toISOString();
   const common = { startedAt, asOf, current: doubt === undefined, warnings, generation, bytes };
   const tail = `(${bytesText(bytes)})${asOf === null ? ", which may be stale" : ` as of ${asOf}`}`;
+  if (contents.kind === "values")
+    return { fields: { ...contents, ...common }, text: `${contentsText(manifest)} ${tail}`, warnings };
   if (contents.kind === "log") {
     const { kind, group, node, first, last } = contents;
     return {

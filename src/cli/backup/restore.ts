@@ -14,6 +14,7 @@ import {
 import { withBackup } from "../../prod/maintenance/backup/directory.ts";
 import type { LogItem } from "../../prod/maintenance/backup/log-backup.ts";
 import { restoreLog } from "../../prod/maintenance/backup/log-restore.ts";
+import { restoreValues } from "../../prod/maintenance/backup/values-backup.ts";
 import { groupAdvice, streamAdvice } from "../../prod/maintenance/copy-log/saved-positions.ts";
 import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
 import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
@@ -74,7 +75,7 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
     .addOption(
       new Option(
         "--data <directory>",
-        "the data directory of the first log node, metadata server or broker",
+        "the data directory of the first log node, metadata server or broker, or a name server's kvConfigPath",
       ).conflicts(["metadata", "namespace"]),
     )
     .option("--self-id <id>", "its id (default: the node that was backed up)", idOf)
@@ -135,6 +136,14 @@ async function restore(run: ClientRun, values: Values): Promise<void> {
       if (contents.kind === "ledgers") {
         await restoreLedgers(backup, contents, await targetOf(run, contents, values));
         return { ...summary, advice: contents.namespaces.length > 0 ? streamAdvice : undefined };
+      }
+      if (contents.kind === "values") {
+        if (!data)
+          throw new UsageError(
+            `${from} holds key-value pairs: specify --data with a name server's kvConfigPath`,
+          );
+        await restoreValues(backup, data);
+        return { ...summary, advice: "Start or restart the name server." };
       }
       if (!data)
         throw new UsageError(`${from} holds the log of group ${contents.group}: specify --data DIRECTORY`);

@@ -32,6 +32,12 @@ export interface LogContents {
   readonly freshness?: Freshness;
 }
 
+/** The key-value pairs of a name server. */
+export interface ValuesContents {
+  readonly kind: "values";
+  readonly values: number;
+}
+
 export interface NamespaceRecord {
   readonly path: string;
   readonly createdAtMs: number;
@@ -75,7 +81,7 @@ export interface Generation {
   /** Counts the backups to this directory. */
   readonly generation: number;
   readonly startedAtMs: number;
-  readonly contents: LogContents | LedgerContents;
+  readonly contents: LogContents | LedgerContents | ValuesContents;
   /** Lists the items, and through them all other files. */
   readonly catalog: BackupFile;
   /** The size of those files, and of the ones that the last attempt copied. */
@@ -103,8 +109,8 @@ export interface Manifest extends Generation {
 const checksumOf = (fields: object): number => crc32(utf8(JSON.stringify(fields)));
 
 export function freshnessOf({ contents, startedAtMs }: Generation): Freshness {
-  // Ledgers are read from a quorum of the metadata servers and of the bookies.
-  if (contents.kind === "ledgers") return { asOfMs: startedAtMs };
+  // Ledgers are read from a quorum of the metadata servers and of the bookies. Values have no other copy.
+  if (contents.kind !== "log") return { asOfMs: startedAtMs };
   return contents.freshness ?? { doubt: `version 0.4 did not check whether ${contents.node} was current` };
 }
 

@@ -520,6 +520,11 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence:
       "A backup, and a restored cluster that clients accept, have every entry that was acknowledged before the backup began.",
   },
+  "values-are-durable": {
+    subject: "service",
+    sentence:
+      "A name server keeps every change of a value that it has acknowledged, and applies none that it has refused.",
+  },
   "backup-has-one-writer": {
     subject: "service",
     sentence: "One writer commits each generation of a backup, and only one that stalls loses its lock.",

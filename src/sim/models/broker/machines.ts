@@ -203,7 +203,7 @@ export function brokerRole({
   };
 }
 
-/** Name servers. They persist nothing. */
+/** Name servers, without key-value pairs. */
 export function nameServerRole({ world, setup, nameServers }: BrokerRun): Role {
   return {
     createNode: ({ node, address }, { clock, wire, events }) => {
