@@ -19,10 +19,8 @@ export interface ClientPeer {
  */
 export interface ClientConfig {
   readonly group: GroupId;
-  /** The group's nodes, at least one, no id twice. */
+  /** At least one of the group's nodes, and no id twice. Each handshake reveals the others. */
   readonly peers: readonly ClientPeer[];
-  /** Whether the client discovers the other nodes during each handshake. */
-  readonly findsNodes: boolean;
   /** The expected cluster, as 32 hex digits; empty for any. */
   readonly cluster: string;
   /** For the nodes' logs, at most 64 characters; may be empty. */
@@ -75,7 +73,6 @@ export const defaultClientConfig: Omit<ClientConfig, "group" | "peers"> = {
   name: "",
   token: "",
   sessions: true,
-  findsNodes: false,
   entryBodyBytesMax,
   appendEntriesMax: 1_024,
   appendBytesMax: entryBodyBytesMax,

@@ -5,8 +5,7 @@ import type { Micros } from "../base/units.ts";
 import {
   afterRestoreRemedy,
   type ClientResponse,
-  clientVersionMax,
-  clientVersionMin,
+  clientVersion,
   errorOf,
   isOtherCluster,
 } from "../commitlog/protocol.ts";
@@ -245,6 +244,10 @@ function handshakeError(
   group: GroupId,
   router: Router,
 ): LogError | undefined {
+  if (handshake.type === "fault" && handshake.code === "wrong-version") {
+    const remedy = "If it runs a release before 0.5, stop all servers, upgrade them, and start them";
+    return new LogError("wrong-version", `${nameOf(link)}: ${handshake.message}. ${remedy}`);
+  }
   if (handshake.type === "fault") return errorOf(handshake);
   if (handshake.type !== "server-hello") {
     return new LogError(
@@ -253,7 +256,7 @@ function handshakeError(
     );
   }
   const { node, version } = handshake;
-  if (version < clientVersionMin || version > clientVersionMax) {
+  if (version !== clientVersion) {
     return new LogError("wrong-version", `${node} chose version ${version}`);
   }
   if (link.peer.node !== "" && node !== link.peer.node) {

@@ -5,9 +5,7 @@ import { kibibyte, type Micros, second } from "../base/units.ts";
 import {
   type ClientRequest,
   type ClientResponse,
-  clientVersionMax,
-  clientVersionMin,
-  clientVersionWithoutDiscovery,
+  clientVersion,
   type ServerHello,
   type ServerLimits,
 } from "../commitlog/protocol.ts";
@@ -127,8 +125,6 @@ export class NodeLink {
   retryAt: Micros = 0;
   /** The node's limits, known after the handshake. */
   limits: ServerLimits | undefined = undefined;
-  /** The protocol version, known after the handshake. */
-  version = 0;
   /** Why the last connection failed, for the message of a call that times out. */
   lastError: LogError | undefined = undefined;
   /** The group's nodes, as this node last listed them. */
@@ -180,13 +176,12 @@ export class NodeLink {
   /** @param node the authenticated identity of the other end. Its hello must match. */
   opened(turn: Turn, node?: NodeId): void {
     if (this.peer.node === "" && node !== undefined) this.peer = { node, address: this.peer.address };
-    const { group, name, token, findsNodes } = this.config;
-    const versionHigh = findsNodes ? clientVersionMax : clientVersionWithoutDiscovery;
+    const { group, name, token } = this.config;
     const { cluster } = this.shared;
     // The hello is timed like a ping.
     this.pingedAt = turn.now;
     const hello = { type: "client-hello", group, cluster, name, token } as const;
-    this.sendRequest({ ...hello, versionLow: clientVersionMin, versionHigh }, turn);
+    this.sendRequest({ ...hello, versionLow: clientVersion, versionHigh: clientVersion }, turn);
   }
 
   /**
@@ -257,13 +252,7 @@ export class NodeLink {
   }
 
   onHandshake(
-    {
-      node,
-      version,
-      limits,
-      cluster,
-      leader,
-    }: Pick<ServerHello, "node" | "version" | "limits" | "cluster" | "leader">,
+    { node, limits, cluster, leader }: Pick<ServerHello, "node" | "limits" | "cluster" | "leader">,
     now: Micros,
   ): void {
     if (this.peer.node === "") this.peer = { node, address: this.peer.address };
@@ -272,7 +261,6 @@ export class NodeLink {
     this.steadySince = now;
     this.handshakeTimeouts = 0;
     this.limits = limits;
-    this.version = version;
     this.cluster = cluster;
     if (leader !== "") this.pinCluster();
     this.lastError = undefined;

@@ -7,7 +7,6 @@ import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { CallRequest, CallResponse, Target, Turn } from "./client-event.ts";
 import type { NodeLink, Unnumbered, Waiter } from "./link.ts";
-import { OldNodes } from "./old-nodes.ts";
 import type { Router } from "./router.ts";
 
 /** When calls are retried, and at which node. */
@@ -28,11 +27,9 @@ interface PendingCall {
   readonly pace: RetryState;
   /** Whether a request is in flight, and whether an earlier one ended without a definite refusal. */
   readonly attempts: { isOpen: boolean; isUncertain: boolean };
-  /** Set if earlier releases cannot serve the call. */
-  readonly oldNodes: OldNodes | undefined;
 }
 
-type NewCall = Omit<PendingCall, "pace" | "attempts" | "oldNodes">;
+type NewCall = Omit<PendingCall, "pace" | "attempts">;
 
 /** Calls that change something, by what to report when their outcome is unknown. `LogClient` does so for transfers. */
 const changes: { readonly [kind in CallRequest["kind"]]?: string } = {
@@ -87,8 +84,7 @@ export class Reader {
 
   pendingCall(request: NewCall): void {
     const attempts = { isOpen: false, isUncertain: false };
-    const oldNodes = needsProgram(request.request) ? new OldNodes() : undefined;
-    const pendingCall = { ...request, pace: this.paceOf(request), attempts, oldNodes };
+    const pendingCall = { ...request, pace: this.paceOf(request), attempts };
     this.calls.set(pendingCall.call, pendingCall);
     this.queued.add(pendingCall);
     this.earliest = Math.min(this.earliest, pendingCall.deadline);
@@ -111,9 +107,7 @@ export class Reader {
     for (const pendingCall of this.queued) {
       if (!maySend(pendingCall, turn.now)) continue;
       const link = this.router.readLink(pendingCall.target, this.failedAt, turn);
-      const tooOld = link && pendingCall.oldNodes?.faultAt(link, this.router.links);
       if (link === undefined) this.failFast(pendingCall, turn);
-      else if (tooOld !== undefined) this.faulted(pendingCall, [pendingCall], tooOld, link, turn);
       else {
         pendingCall.pace.probing = pendingCall.pace.attempt > 0;
         pendingCall.attempts.isOpen = true;
@@ -324,10 +318,6 @@ function maySend({ pace }: PendingCall, now: Micros): boolean {
 /** Whether a call reads the log. Whatever makes one such call fail usually affects the others too. */
 function isRead({ kind }: CallRequest): boolean {
   return kind === "get" || kind === "read-index" || kind === "query";
-}
-
-function needsProgram(request: CallRequest): boolean {
-  return request.kind === "query" || (request.kind === "get" && request.outcomes === true);
 }
 
 function keyOf(target: Target): string {

@@ -135,7 +135,7 @@ export class Router {
 
   /** Whether an unknown node may still be discovered, because no handshake has completed yet. */
   get mayDiscover(): boolean {
-    return this.config.findsNodes && !this.hasHandshaken;
+    return !this.hasHandshaken;
   }
 
   /**

@@ -1,17 +1,10 @@
 import { LogError } from "../base/errors.ts";
 import { kibibyte, type Micros } from "../base/units.ts";
-import {
-  type ClientResponse,
-  clientVersionWithQueries,
-  type Entries,
-  errorOf,
-  withoutRefused,
-} from "../commitlog/protocol.ts";
+import { type ClientResponse, type Entries, errorOf, withoutRefused } from "../commitlog/protocol.ts";
 import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { TailPlan, Turn } from "./client-event.ts";
 import type { NodeLink, Waiter } from "./link.ts";
-import { OldNodes } from "./old-nodes.ts";
 import type { Router } from "./router.ts";
 
 /**
@@ -24,8 +17,6 @@ interface TailState extends Waiter {
   readonly call: number;
   readonly plan: TailPlan;
   readonly backoff: Backoff;
-  /** Set if earlier releases cannot serve the tail. */
-  readonly oldNodes: OldNodes | undefined;
   /** A node that has reported that its log has no outcomes, so that no command is refused. Cleared by any failure. */
   plainAt: NodeLink | undefined;
   /** The first index not yet delivered. After any failure, the tail resumes here. */
@@ -87,7 +78,6 @@ export class Tailer {
       call,
       plan,
       backoff: new Backoff(delays, this.random),
-      oldNodes: plan.refused === "marked" ? new OldNodes() : undefined,
       plainAt: undefined,
       next: plan.from,
       failedAt: undefined,
@@ -126,11 +116,6 @@ export class Tailer {
       const stays = target === "any" && tail.link?.state === "ready";
       const link = stays ? tail.link : this.router.readLink(target, tail.failedAt, turn);
       if (link === undefined) continue;
-      const tooOld = tail.oldNodes?.faultAt(link, this.router.links);
-      if (tooOld !== undefined) {
-        this.onResponse(tail, tooOld, link, turn);
-        continue;
-      }
       tail.inFlight = true;
       const request = {
         type: "tail",
@@ -269,7 +254,7 @@ function checksPosition(tail: TailState): boolean {
 
 function asksForOutcomes({ plan, plainAt }: TailState, link: NodeLink): boolean {
   if (plan.refused !== "omitted") return plan.refused === "marked";
-  return plainAt !== link && link.version >= clientVersionWithQueries;
+  return plainAt !== link;
 }
 
 function wantsEntries(tail: TailState): boolean {

@@ -10,19 +10,7 @@ import type { Member, MembersChange } from "../raft/members.ts";
  * hello and waits for the response. A connection's requests are processed in order; responses carry the
  * request id and may arrive in any order. A connection serves the one group named in its hello.
  */
-export const clientVersionMin = 1;
-/**
- * Protocol versions:
- * - 2: the status distinguishes a full disk from a read-only node.
- * - 3: adds `index-below-start`; older clients get `index-out-of-range`.
- * - 4: the response to an append includes the program's outcomes.
- * - 5: the response to a hello lists the group's nodes.
- * - 6: adds queries, and reads that report refusals.
- */
-export const clientVersionMax = 6;
-export const clientVersionWithQueries = 6;
-/** The highest version requested by a client that does not discover nodes. */
-export const clientVersionWithoutDiscovery = 4;
+export const clientVersion = 6;
 
 export type ClientRequest =
   | ClientHello
@@ -398,17 +386,14 @@ export interface ServerIdentity extends LeaderHint {
   readonly nodes?: readonly NodeAddress[];
 }
 
-/** Responds to a hello with the highest common version, or with a fault that describes the mismatch. */
+/** Responds to a hello with our own, or with a fault that describes the mismatch. */
 export function respondToHello(hello: ClientHello, self: ServerIdentity): ServerHello | Fault {
   const refuse = (code: FaultCode, message: string): Fault =>
     faultOf(hello.requestId, new LogError(code, message), self);
-  const version = Math.min(hello.versionHigh, clientVersionMax);
-  if (version < Math.max(hello.versionLow, clientVersionMin)) {
-    const offeredVersions = `${hello.versionLow} to ${hello.versionHigh}`;
-    return refuse(
-      "wrong-version",
-      `client speaks ${offeredVersions}, node ${clientVersionMin} to ${clientVersionMax}`,
-    );
+  if (hello.versionLow > clientVersion || hello.versionHigh < clientVersion) {
+    const versions = `client speaks ${hello.versionLow} to ${hello.versionHigh}, node ${clientVersion}`;
+    const remedy = hello.versionHigh < clientVersion ? ": upgrade the client to 0.5 or later" : "";
+    return refuse("wrong-version", `${versions}${remedy}`);
   }
   if (hello.group !== self.group) {
     return refuse("unknown-group", `client wants group ${hello.group}, node serves ${self.group}`);
@@ -416,7 +401,7 @@ export function respondToHello(hello: ClientHello, self: ServerIdentity): Server
   if (isOtherCluster(hello.cluster, self.cluster)) {
     return faultOf(hello.requestId, wrongCluster(hello.cluster, self.cluster), self);
   }
-  return { type: "server-hello", requestId: hello.requestId, version, ...self };
+  return { type: "server-hello", requestId: hello.requestId, version: clientVersion, ...self };
 }
 
 /**

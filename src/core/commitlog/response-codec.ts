@@ -3,18 +3,17 @@ import type { NodeId } from "../base/brand.ts";
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { type FaultCode, faultCodeOf, faultCodes, type Retry } from "../base/errors.ts";
 import type { Intake, Role, Standing } from "../io/trace.ts";
-import {
-  type Appended,
-  type ClientResponse,
-  clientVersionMax,
-  type Entries,
-  type Fault,
-  type IndexRun,
-  type LogEntry,
-  type MemberStatus,
-  type NodeAddress,
-  type NodeStatus,
-  type ServerHello,
+import type {
+  Appended,
+  ClientResponse,
+  Entries,
+  Fault,
+  IndexRun,
+  LogEntry,
+  MemberStatus,
+  NodeAddress,
+  NodeStatus,
+  ServerHello,
 } from "./protocol.ts";
 import {
   addressBytesMax,
@@ -37,7 +36,6 @@ const votersMax = 64;
 
 const roles: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
 const nodeStates: readonly Standing[] = ["member", "wiped", "damaged", "failed"];
-/** Version 1 has only a flag: open or not. */
 const intakes: readonly Intake[] = ["open", "read-only", "full"];
 const retries: readonly Retry[] = ["now", "later", "never", "unknown"];
 
@@ -64,8 +62,8 @@ const responseTypes: { readonly [type in FrameType]: number } = {
 };
 const responseOf: readonly (FrameType | undefined)[] = inverse(responseTypes);
 
-/** Encodes one complete frame in the given protocol version. */
-export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number = clientVersionMax): void {
+/** Encodes one complete frame. */
+export function encodeResponse(w: ByteWriter, m: ClientResponse): void {
   header(w, responseTypes[frameTypeOf(m)], m.requestId);
   switch (m.type) {
     case "server-hello":
@@ -75,7 +73,7 @@ export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number
       w.u64(m.session);
       return;
     case "appended":
-      return encodeAppended(w, m, version);
+      return encodeAppended(w, m);
     case "entry":
       return encodeEntry(w.expect(bytesOfEntry(m.entry)), m.entry);
     case "entries":
@@ -93,12 +91,12 @@ export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number
       w.u64(m.first);
       return;
     case "status-report":
-      encodeStatus(w, m.status, version);
+      encodeStatus(w, m.status);
       return;
     case "members-report":
       return encodeMembers(w, m.members);
     case "fault":
-      return encodeFault(w, m, version);
+      return encodeFault(w, m);
     case "transferred":
     case "read-only-set":
     case "pong":
@@ -108,11 +106,11 @@ export function encodeResponse(w: ByteWriter, m: ClientResponse, version: number
   }
 }
 
-/** Outcomes, if any, follow the runs. The response for a plain log is the same as in version 1. */
-function encodeAppended(w: ByteWriter, { runs, outcomes }: Appended, version: number): void {
+/** Outcomes, if any, follow the runs. */
+function encodeAppended(w: ByteWriter, { runs, outcomes }: Appended): void {
   w.u32(runs.length);
   for (const run of runs) w.u64(run.first).u32(run.count).u64(run.term);
-  if (outcomes === undefined || version < 4) return;
+  if (outcomes === undefined) return;
   w.u32(outcomes.length);
   w.expect(outcomes.reduce((bytes, outcome) => bytes + 5 + (outcome?.length ?? 0), 0));
   for (const outcome of outcomes) w.u8(outcome === undefined ? 0 : 1).bytes(outcome ?? emptyBytes);
@@ -132,12 +130,10 @@ function encodeEntry(w: ByteWriter, { index, term, body, refused }: LogEntry): v
   if (refused !== undefined) w.u8(refused ? 1 : 0);
 }
 
-function encodeFault(w: ByteWriter, m: Fault, version: number): void {
-  const below = m.code === "index-below-start";
-  const code = below && version < 3 ? "index-out-of-range" : m.code;
-  w.u16(faultCodes[code]).u8(retries.indexOf(m.retry)).text(m.message.slice(0, messageCharsMax));
+function encodeFault(w: ByteWriter, m: Fault): void {
+  w.u16(faultCodes[m.code]).u8(retries.indexOf(m.retry)).text(m.message.slice(0, messageCharsMax));
   w.ascii(m.leader).ascii(m.leaderAddress);
-  if (code === "index-below-start") w.u64(m.firstIndex ?? 0);
+  if (m.code === "index-below-start") w.u64(m.firstIndex ?? 0);
 }
 
 function encodeServerHello(w: ByteWriter, m: ServerHello): void {
@@ -145,17 +141,15 @@ function encodeServerHello(w: ByteWriter, m: ServerHello): void {
   w.ascii(m.leader).ascii(m.leaderAddress);
   const { entryBodyBytesMax, appendEntriesMax, appendBytesMax, inFlightMax } = m.limits;
   w.u32(entryBodyBytesMax).u32(appendEntriesMax).u32(appendBytesMax).u32(inFlightMax);
-  if (m.version < 5) return;
   const nodes = m.nodes ?? [];
   w.u16(nodes.length);
   for (const { node: id, address } of nodes) w.ascii(id).ascii(address);
 }
 
-function encodeStatus(w: ByteWriter, s: NodeStatus, version: number): void {
+function encodeStatus(w: ByteWriter, s: NodeStatus): void {
   w.ascii(s.id).ascii(s.group).ascii(s.cluster).u8(roles.indexOf(s.role)).u8(nodeStates.indexOf(s.standing));
   w.u64(s.term).ascii(s.leader).index(s.commitIndex).index(s.lastIndex).u32(s.chainCrc).u64(s.lag);
-  const intake = intakes.indexOf(s.intake);
-  w.u8(version === 1 ? Math.min(intake, 1) : intake).u16(s.voters.length);
+  w.u8(intakes.indexOf(s.intake)).u16(s.voters.length);
   for (const voter of s.voters) w.ascii(voter);
   w.u32(s.pid);
 }
@@ -234,7 +228,7 @@ function decodeServerHello(r: ByteReader, requestId: number): ServerHello {
       inFlightMax: r.u32(),
     },
   };
-  const nodes = hello.version < 5 ? [] : nodesOf(r);
+  const nodes = nodesOf(r);
   return nodes.length === 0 ? hello : { ...hello, nodes };
 }
 

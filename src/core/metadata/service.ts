@@ -54,7 +54,7 @@ export class MetadataService {
   constructor(options: MetadataServiceOptions) {
     this.options = options;
     const { self, group, peers, own, ports, limits } = options;
-    const client = clientConfig({ group, peers, name: self, findsNodes: true });
+    const client = clientConfig({ group, peers, name: self });
     this.log = new EnsembleLog({ self, group: own, client, ports, timeout: limits.leaderlessMax });
   }
 

@@ -11,8 +11,6 @@ import {
   type ClientHello,
   type ClientRequest,
   type ClientResponse,
-  clientVersionMin,
-  clientVersionWithoutDiscovery,
   faultOf,
   isOtherCluster,
   type MemberStatus,
@@ -72,8 +70,6 @@ export class ClientConnection implements ConnectionEvents {
   private readonly readBudget: ReadBudget;
   private readonly throttle: ReadThrottle;
   private group: Group | undefined;
-  /** The protocol version negotiated in the handshake. */
-  private version = clientVersionMin;
   /** The name that the client reported. */
   private name = "";
   /** The cluster that the client expects; empty for any. */
@@ -216,17 +212,16 @@ export class ClientConnection implements ConnectionEvents {
     });
     this.answer(answer);
     if (answer.type === "fault") return this.end();
-    this.version = answer.version;
     this.name = hello.name;
     this.cluster = hello.cluster;
     this.group = group;
     this.hello = answer;
   }
 
-  /** Repeats the hello if the members have changed, so that the client can outlive all that it knew. Earlier clients ignore it. */
+  /** Repeats the hello if the members have changed, so that the client can outlive all that it knew. */
   announceNodes(): void {
     const { group, hello } = this;
-    if (group === undefined || hello === undefined || hello.version <= clientVersionWithoutDiscovery) return;
+    if (group === undefined || hello === undefined) return;
     const { nodes } = group;
     if (JSON.stringify(nodes) === JSON.stringify(hello.nodes)) return;
     this.repeatHello(group, hello);
@@ -236,7 +231,7 @@ export class ClientConnection implements ConnectionEvents {
   private announceCluster(): void {
     const { group, hello } = this;
     if (group === undefined || hello?.cluster !== "" || group.cluster === "") return;
-    if (hello.version > clientVersionWithoutDiscovery) this.repeatHello(group, hello);
+    this.repeatHello(group, hello);
   }
 
   private repeatHello(group: Group, hello: ServerHello): void {
@@ -378,7 +373,7 @@ export class ClientConnection implements ConnectionEvents {
     if (!this.open) return;
     // Discards what a contained exception may have left.
     if (this.writer.position > 0) this.writer.finish();
-    encodeResponse(this.writer, response, this.version);
+    encodeResponse(this.writer, response);
     const frame = this.writer.finish();
     if (response.type === "entry" || response.type === "entries") this.readBudget.spend(frame.length);
     if (response.type === "query-answered") this.readBudget.spend(queryCost(response.answer));

@@ -12,7 +12,7 @@ const timeout = 5 * second;
 /** Three nodes led by n1, and a client that is configured with only some addresses. */
 function world(peers: readonly ClientPeer[], provenAt?: (address: string) => NodeId | undefined): Harness {
   const follower: Script = refuse("not-leader", hintTo("n1"));
-  const parts = { peers, findsNodes: true, keepaliveInterval: 3_600 * second };
+  const parts = { peers, keepaliveInterval: 3_600 * second };
   const harness = new Harness([follower, soleLeader(), follower], parts, 1, provenAt);
   for (const node of harness.nodes) Object.assign(node, { nodes, hint: hintTo("n1") });
   return harness;

@@ -6,10 +6,7 @@ describe("the members that a client reports", () => {
   const peers = (...names) => names.map((node) => ({ node, address: `${node}:1` }));
 
   it("are those of a node that was elected after its hello", () => {
-    const router = new Router(
-      clientConfig({ group: "g", peers: peers("n0", "n1"), findsNodes: true }),
-      () => 0,
-    );
+    const router = new Router(clientConfig({ group: "g", peers: peers("n0", "n1") }), () => 0);
     const hello = (node, leader, nodes) => {
       router.linkOf(node).state = "ready";
       router.onHandshake({ node, leader, leaderAddress: "", nodes });

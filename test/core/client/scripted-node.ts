@@ -5,7 +5,6 @@ import {
   type Append,
   type ClientRequest,
   type ClientResponse,
-  clientVersionMax,
   faultOf,
   type LeaderHint,
   type NodeAddress,
@@ -44,8 +43,6 @@ export class ScriptedNode implements FakePeer {
   /** The group members that it reports. */
   nodes: readonly NodeAddress[] = [];
   cluster = "";
-  /** The highest protocol version that it speaks. */
-  version = clientVersionMax;
   greets = true;
   pongs = true;
   limits: ServerLimits = {
@@ -75,10 +72,7 @@ export class ScriptedNode implements FakePeer {
     if (request.type === "client-hello") {
       const { id: node, cluster, hint, limits, nodes } = this;
       if (!this.greets) return undefined;
-      return respondToHello(
-        { ...request, versionHigh: Math.min(request.versionHigh, this.version) },
-        { node, group, cluster, directoryId: "", limits, nodes, ...hint },
-      );
+      return respondToHello(request, { node, group, cluster, directoryId: "", limits, nodes, ...hint });
     }
     if (request.type === "ping") {
       return this.pongs ? { type: "pong", requestId: request.requestId } : undefined;

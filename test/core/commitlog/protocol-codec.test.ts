@@ -11,7 +11,6 @@ import {
   type ClientResponse,
   errorOf,
   faultOf,
-  type NodeStatus,
   respondToHello,
   runsOf,
 } from "#core/commitlog/protocol";
@@ -196,51 +195,32 @@ describe("client protocol codec", () => {
     expect(decoded.type === "fault" && decoded.message.length).to.equal(256);
   });
 
-  it("reports the log's first index for a deleted entry, and out of range to older clients", () => {
+  it("reports the log's first index for a deleted entry", () => {
     const fault = faultOf(1, new LogError("index-below-start", "gone", { firstIndex: 7 }));
-    const reported = (version: number): unknown => {
-      const w = new ByteWriter();
-      encodeResponse(w, fault, version);
-      const decoded = decodeResponse(w.finish());
-      return decoded.type === "fault" && [decoded.code, errorOf(decoded).firstIndex, decoded.retry];
-    };
-    expect(reported(3)).to.deep.equal(["index-below-start", 7, "never"]);
-    for (const version of [1, 2])
-      expect(reported(version)).to.deep.equal(["index-out-of-range", undefined, "never"]);
+    const error = errorOf(decodeResponse(responseFrame(fault)));
+    expect(error).to.include({ code: "index-below-start", firstIndex: 7, retry: "never" });
   });
 
-  it("returns an application's outcomes for an append, and a plain log's response to older clients", () => {
+  it("returns an application's outcomes for an append", () => {
     const runs = [{ first: 7, count: 3, term: 2 }];
-    const outcomes = [bytes("done"), undefined, bytes("")];
-    const reported = (version: number): unknown => {
-      const w = new ByteWriter();
-      encodeResponse(w, { type: "appended", requestId: 1, runs, outcomes }, version);
-      return decodeResponse(w.finish());
+    const appended = {
+      type: "appended",
+      requestId: 1,
+      runs,
+      outcomes: [bytes("done"), undefined, bytes("")],
     };
-    expect(reported(4)).to.deep.equal({ type: "appended", requestId: 1, runs, outcomes });
-    expect(reported(3)).to.deep.equal({ type: "appended", requestId: 1, runs });
+    expect(decodeResponse(responseFrame(appended))).to.deep.equal(appended);
   });
 
-  it("reports a node's write mode to newer clients, and a flag to clients of version 1", () => {
-    const reported = (status: Partial<NodeStatus>, version: number): unknown => {
-      const w = new ByteWriter();
-      encodeResponse(
-        w,
-        { type: "status-report", requestId: 1, status: { ...anyStatus, ...status } },
-        version,
-      );
-      const decoded = decodeResponse(w.finish());
-      return decoded.type === "status-report" && [decoded.status.intake, decoded.status.readOnly];
-    };
-    for (const intake of ["open", "read-only", "full"] as const) {
-      expect(reported({ intake }, 2)).to.deep.equal([intake, intake === "read-only"]);
-      expect(reported({ intake }, 1)).to.deep.equal(
-        intake === "open" ? ["open", false] : ["read-only", true],
-      );
+  it("reports a node's write mode", () => {
+    for (const intake of ["open", "read-only", "full"]) {
+      const report = { type: "status-report", requestId: 1, status: { ...anyStatus, intake } };
+      const { status } = decodeResponse(responseFrame(report));
+      expect(status).to.include({ intake, readOnly: intake === "read-only" });
     }
   });
 
-  it("writes and reads the frames of version 1 byte for byte", () => {
+  it("writes and reads the released frames byte for byte", () => {
     const golden = (name: string): Uint8Array =>
       new Uint8Array(readFileSync(new URL(`../../golden/client-protocol/v1-${name}.bin`, import.meta.url)));
     for (const [name, message] of Object.entries(goldenRequests)) {
@@ -255,18 +235,16 @@ describe("client protocol codec", () => {
 });
 
 describe("client handshake", () => {
-  it("negotiates the highest version that both sides support", () => {
-    const answer = respondToHello(hello, self);
-    expect(answer).to.deep.equal({ type: "server-hello", requestId: 9, version: 6, ...self });
-    const nodes = [{ node: nodeId("n1"), address: "a:1" }];
-    const reported = (version: number) => {
-      const greeting = respondToHello({ ...hello, versionHigh: version }, { ...self, nodes });
-      return (decodeResponse(responseFrame(greeting)) as { readonly nodes?: unknown }).nodes;
-    };
-    expect([reported(4), reported(5)]).to.deep.equal([undefined, nodes]);
-    expect(respondToHello({ ...hello, versionHigh: 1 }, self)).to.include({
-      type: "server-hello",
-      version: 1,
+  it("responds with its version and the group's nodes", () => {
+    const identity = { ...self, nodes: [{ node: nodeId("n1"), address: "a:1" }] };
+    const answer = decodeResponse(responseFrame(respondToHello({ ...hello, versionHigh: 9 }, identity)));
+    expect(answer).to.deep.equal({ type: "server-hello", requestId: 9, version: 6, ...identity });
+  });
+
+  it("refuses a client of a release before 0.5, and says how to upgrade", () => {
+    expect(respondToHello({ ...hello, versionHigh: 5 }, self)).to.include({
+      code: "wrong-version",
+      message: "client speaks 1 to 5, node 6: upgrade the client to 0.5 or later",
     });
   });
 

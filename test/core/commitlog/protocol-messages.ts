@@ -7,8 +7,8 @@ export const goldenRequests: { readonly [name: string]: ClientRequest } = {
   "client-hello": {
     type: "client-hello",
     requestId: 1,
-    versionLow: 1,
-    versionHigh: 1,
+    versionLow: 6,
+    versionHigh: 6,
     group: groupId("g0"),
     cluster: "0123456789abcdef0123456789abcdef",
     name: "golden",
@@ -36,7 +36,7 @@ export const goldenResponses: { readonly [name: string]: ClientResponse } = {
   "server-hello": {
     type: "server-hello",
     requestId: 1,
-    version: 1,
+    version: 6,
     node: nodeId("n0"),
     group: groupId("g0"),
     cluster: "0123456789abcdef0123456789abcdef",

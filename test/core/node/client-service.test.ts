@@ -73,7 +73,7 @@ class Served {
     return this.entries.slice(first, first + Math.max(1, Math.floor(bytesMax / entryBytes)));
   }
 
-  connect(limits: Partial<typeof defaultLimits> = {}, cluster = "", version = 1): Client {
+  connect(limits: Partial<typeof defaultLimits> = {}, cluster = ""): Client {
     const now = (): string => this.cluster;
     const served = {
       group,
@@ -89,7 +89,7 @@ class Served {
     } as unknown as Group;
     const config = { self: "n0" as NodeId, limits: { ...defaultLimits, ...limits } };
     return new Client(
-      { cluster, version },
+      { cluster },
       (connection) =>
         new ClientConnection(
           connection,
@@ -118,10 +118,10 @@ class Client implements Connection {
   private refused = false;
   private requests = 0;
 
-  constructor({ cluster, version }, make: (connection: Connection) => ClientConnection) {
+  constructor({ cluster }, make: (connection: Connection) => ClientConnection) {
     this.server = make(this);
     const hello = { group, cluster, name: "reader", token: "" };
-    this.ask({ type: "client-hello", ...hello, versionLow: 1, versionHigh: version });
+    this.ask({ type: "client-hello", ...hello, versionLow: 6, versionHigh: 6 });
   }
 
   send(frame: Uint8Array): boolean {
@@ -220,7 +220,7 @@ describe("a client's connection", () => {
 
   it("repeats its hello before any response once its node has joined a cluster", () => {
     const served = new Served();
-    const client = served.connect({}, "", 5);
+    const client = served.connect();
     served.cluster = "ab".repeat(16);
     client.tails(2);
     for (let turn = 0; turn < 4; turn++) served.turn();

@@ -1,7 +1,7 @@
 import * as net from "node:net";
 import { groupId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
-import { type ClientRequest, clientVersionMax, clientVersionMin } from "#core/commitlog/protocol";
+import { type ClientRequest, clientVersion } from "#core/commitlog/protocol";
 import { encodeRequest } from "#core/commitlog/request-codec";
 import { splitAddress } from "#prod/platform/process/address";
 import { FrameParser, SocketDuplex } from "#prod/platform/wire/frame-socket";
@@ -33,7 +33,7 @@ export class RawClient {
       name: "raw",
       token: "",
     } as const;
-    this.send({ ...hello, versionLow: clientVersionMin, versionHigh: clientVersionMax });
+    this.send({ ...hello, versionLow: clientVersion, versionHigh: clientVersion });
   }
 
   private read(): void {

@@ -102,7 +102,6 @@ export class LogClient {
       name: checkedText("name", options.name ?? ""),
       cluster: checkedCluster(options.cluster ?? ""),
       sessions,
-      findsNodes: true,
       pendingAppendsMax,
       pendingBytesMax,
       // Without a session an append cannot be retried, so do not time it out before its caller does.

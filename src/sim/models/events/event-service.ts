@@ -64,7 +64,7 @@ export class EventService implements SimService {
   private connect(host: ClientHost): Client {
     const peers = this.world.machines["node"] ?? [];
     const network = droppingResponses(host, () => this.isEnding);
-    return new Client(clientConfig({ group, peers, name: host.name, findsNodes: true }), {
+    return new Client(clientConfig({ group, peers, name: host.name }), {
       ...host,
       network,
     });

@@ -1,7 +1,11 @@
 import type { GroupId } from "../../../../core/base/brand.ts";
 import { ByteWriter } from "../../../../core/base/bytes.ts";
 import { type Micros, second } from "../../../../core/base/units.ts";
-import type { ClientRequest, ClientResponse } from "../../../../core/commitlog/protocol.ts";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  clientVersion,
+} from "../../../../core/commitlog/protocol.ts";
 import { encodeRequest } from "../../../../core/commitlog/request-codec.ts";
 import { decodeResponse } from "../../../../core/commitlog/response-codec.ts";
 import type { MachineAddress } from "../../../engine/scenario.ts";
@@ -40,7 +44,15 @@ export function guessSessions(
       const message = `${name} reaches another client's session by its index, ${response.requestId}`;
       world.fail({ checker: "private-sessions", kind: "safety", message, explanation: "" });
     };
-    const hello = { requestId: 0, versionLow: 1, versionHigh: 1, group, cluster: "", name, token: "" };
+    const hello = {
+      requestId: 0,
+      versionLow: clientVersion,
+      versionHigh: clientVersion,
+      group,
+      cluster: "",
+      name,
+      token: "",
+    };
     const connection = network.connect(nodes[n % nodes.length]?.address ?? "", "client", {
       opened: () => send({ type: "client-hello", ...hello }),
       frame: (frame) => receive(decodeResponse(frame)),

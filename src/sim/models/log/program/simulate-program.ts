@@ -130,7 +130,7 @@ class ProgramService<P extends Application> implements SimService {
     if (example.isRefusalOutcome === undefined) return;
     const host = this.world.client();
     const peers = this.world.machines["node"] ?? [];
-    const client = new Client(clientConfig({ group, peers, name: host.name, findsNodes: true }), host);
+    const client = new Client(clientConfig({ group, peers, name: host.name }), host);
     this.projection = new Projection(client, host.clock, this.world, (index) => {
       const command = this.applied.byIndex.get(index);
       return command && example.isRefusalOutcome?.(command.outcome);

@@ -90,7 +90,7 @@ class RelocatedLog implements SimService {
   private connect(host: ClientHost, drained = (): void => undefined): Client {
     const inFlightMax = simulatedLimits.sessionInFlightMax;
     const limits = { inFlightMax, appendEntriesMax: inFlightMax };
-    const config = { group, peers: this.operator.members, name: host.name, findsNodes: true, ...limits };
+    const config = { group, peers: this.operator.members, name: host.name, ...limits };
     return new Client(clientConfig(config), host, { drained });
   }
 

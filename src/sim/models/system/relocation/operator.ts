@@ -131,7 +131,7 @@ export class RelocationOperator {
 
   private connect(host: ClientHost): void {
     this.client?.close(() => undefined);
-    const config = { group: this.observed.group, peers: this.members, name: host.name, findsNodes: true };
+    const config = { group: this.observed.group, peers: this.members, name: host.name };
     this.client = new Client(clientConfig(config), host);
   }
 
