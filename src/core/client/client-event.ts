@@ -59,9 +59,9 @@ export interface TailPlan {
   readonly afterTerm?: number | undefined;
   /**
    * What happens to the commands that the log's program has refused. With "marked", each entry reports it, and the log
-   * must run a program. Without this field, all entries are delivered as they are stored.
+   * must run a program. With "included", all entries are delivered as they are stored.
    */
-  readonly refused?: "marked" | "omitted" | undefined;
+  readonly refused: "marked" | "omitted" | "included";
   /** Whether a response that covers only internal entries is delivered too, as an empty batch. */
   readonly reportsProgress?: boolean;
   readonly target: Target;

@@ -88,6 +88,7 @@ type Settle = (error: LogError | undefined, effect: ClientEffect | undefined) =>
 
 const tailDefaults: Omit<TailPlan, "from" | "orFirst"> = {
   resumes: false,
+  refused: "omitted",
   target: "any",
   entriesMax: 1_024,
   bytesMax: 1_024 * 1_024,

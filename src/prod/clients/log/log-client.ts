@@ -525,7 +525,7 @@ export class LogClient {
 
 function refusedOf(outcomes: boolean, raw: boolean): TailPlan["refused"] {
   if (outcomes && raw) throw new LogError("bad-configuration", "pass either outcomes or raw, not both");
-  if (raw) return undefined;
+  if (raw) return "included";
   return outcomes ? "marked" : "omitted";
 }
 

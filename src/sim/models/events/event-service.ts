@@ -218,7 +218,7 @@ export class EventService implements SimService {
     yield* this.catchUp(client, log);
     const state = new Map<string, readonly Commit[]>();
     for (const stream of streams) state.set(stream, yield* this.read(log(), stream, 0));
-    const entries = yield* entriesOf(client, log(), "first", { refused: "marked" });
+    const entries = yield* entriesOf(client, log(), "first", { refused: "marked", reportsProgress: true });
     this.history.checkEnd(
       state,
       entries.filter(({ refused }) => !refused).map(({ index }) => index),

@@ -28,7 +28,7 @@ class ProxyMachine implements SimNode {
   private readonly self: Address;
   private readonly stream: StreamProcess;
   private readonly proxy: WriteProxy;
-  private readonly sweep: RetentionSweep | undefined;
+  private readonly sweep: RetentionSweep;
   private ages: NamespaceAges | undefined;
   private readonly member: Uint8Array;
   private namespaceId: string | undefined;
@@ -54,15 +54,12 @@ class ProxyMachine implements SimNode {
     };
     this.proxy = new WriteProxy({ ports: stream, metadata, config, limits, self, onTakeover });
     this.monitor = new ProxyMonitor(stream, self, this.proxy, calmSince);
-    const { sweepInterval: interval } = run.settings;
-    this.sweep = interval
-      ? new RetentionSweep({
-          proxy: { recover: (name) => this.monitor.recovering(name, this.proxy.recover(name)) },
-          ports: stream,
-          config,
-          interval,
-        })
-      : undefined;
+    this.sweep = new RetentionSweep({
+      proxy: { recover: (name) => this.monitor.recovering(name, this.proxy.recover(name)) },
+      ports: stream,
+      config,
+      interval: run.settings.sweepInterval,
+    });
     metadata.onSession((state) => {
       if (state !== "expired") return;
       this.path = undefined;
@@ -113,7 +110,7 @@ class ProxyMachine implements SimNode {
     const { metadata } = this.stream;
     this.isStopping = true;
     this.ages?.stop();
-    this.sweep?.stop();
+    this.sweep.stop();
     this.monitor.stopping();
     const closed = (): void => {
       this.monitor.closed();

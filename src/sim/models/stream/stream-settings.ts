@@ -33,14 +33,14 @@ export interface StreamSettings {
   readonly proxy: WriteProxyLimits;
   /** The lowest transaction id that clients choose. */
   readonly firstTxid: bigint;
-  /** Without it, proxies do not sweep. */
-  readonly sweepInterval?: Micros;
+  readonly sweepInterval: Micros;
 }
 
 /** The production limits, scaled down by the seed so that a run reaches them. */
 export function drawSettings(world: ServiceWorld): StreamSettings {
   const pick = picker(world);
   const responseTimeout = pick("responseTimeout", [2, 5]) * second;
+  const span = world.hasLargeState ? undefined : pick("retention", [undefined, 2 * second, 6 * second]);
   return {
     config: {
       ...defaultStreamConfig,
@@ -51,7 +51,9 @@ export function drawSettings(world: ServiceWorld): StreamSettings {
       pendingBytesMax: pick("pendingBytes", [600, 4 * kibibyte, 4 * kibibyte]),
       writerRunsMax: pick("writerRuns", [2, 6, 8_192]),
       retention: {
-        span: world.hasLargeState ? undefined : pick("retention", [undefined, 2 * second, 6 * second]),
+        span,
+        // Without a limit, these are the shipped settings. `drawExpiringSettings` has limits that apply to idle streams.
+        expiresIdle: span === undefined,
         truncatedOnly: pick("truncatedOnly", [false, false, true]),
       },
     },
@@ -68,10 +70,11 @@ export function drawSettings(world: ServiceWorld): StreamSettings {
       concurrentStreamsMax: pick("concurrentStreams", [1, 2, 128]),
     },
     firstTxid: pick("firstTxid", [0n, 2n ** 31n - 50n, 2n ** 32n - 50n, 2n ** 62n]),
+    sweepInterval: pick("sweepInterval", [3, 600]) * second,
   };
 }
 
-/** The same, with a size limit in some runs, and with proxies that sweep. In most runs, idle streams expire. */
+/** The same, with a size limit in some runs, and with frequent sweeps. In most runs, idle streams expire. */
 export function drawExpiringSettings(world: ServiceWorld): StreamSettings {
   const drawn = drawSettings(world);
   const pick = picker(world);

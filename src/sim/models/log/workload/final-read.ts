@@ -68,7 +68,7 @@ export class FinalRead {
     const tail = this.recorder.newTail();
     const handle = this.client.tail(
       from,
-      { target: this.target },
+      { target: this.target, reportsProgress: true },
       {
         entries: (entries, next) => {
           if (this.ended) return;
