@@ -11,7 +11,12 @@ const commands: { readonly [entry: string]: readonly string[] } = {
   "src/cli/log/log.ts": ["cli-table3", "commander"],
   "src/cli/mq/admin.ts": [],
   "src/cli/mq/name-server.ts": ["pino", "properties-file/parser"],
-  "src/cli/dlog/bookie.ts": ["node-zookeeper-client", "pino", "prom-client", "properties-file/parser"],
+  "src/cli/dlog/bookie.ts": [
+    "@prometheus-io/client",
+    "node-zookeeper-client",
+    "pino",
+    "properties-file/parser",
+  ],
   "src/cli/dlog/tool.ts": ["cli-table3", "node-zookeeper-client"],
   "src/cli/dlog/zkshell.ts": ["node-zookeeper-client"],
 };
@@ -51,7 +56,7 @@ const parts = {
   "ZooKeeper client": /^package:node-zookeeper-client/,
   simulator: /^(src\/(sim|simulate|explain|cli\/sim)|scenarios|tools)\//,
   console: /^src\/operate\//,
-  "all of prom-client": /^package:prom-client$/,
+  "all of the Prometheus client": /^package:@prometheus-io\/client$/,
   // See src/prod/platform/process/http-server.ts.
   "an import of node:http": /^package:node:http$/,
 };
@@ -82,7 +87,7 @@ describe("the start of a command", () => {
       const foreign = loadedBy([entry])
         .filter((name) => /^package:(?!node:)/.test(name))
         .map((name) =>
-          name.slice("package:".length).replace(/^(node-zookeeper-client|prom-client)\/.*/, "$1"),
+          name.slice("package:".length).replace(/^(node-zookeeper-client|@prometheus-io\/client)\/.*/, "$1"),
         );
       expect([...new Set(foreign)].sort()).to.deep.equal([...packages]);
     });

@@ -24,7 +24,7 @@ export function namedKeys(text: string, details?: unknown): string[] {
 
 /** Matches the key as a whole word. A number is not matched as a placeholder or as part of a decimal. */
 export function keyPattern(key: string): RegExp {
-  const escaped = key.replace(/\W/g, "\\$&");
+  const escaped = RegExp.escape(key);
   return new RegExp(/^\d+$/.test(key) ? `(?<![\\w$.-])${key}(?![\\w-]|\\.\\d)` : `(?<!\\w)${escaped}(?!\\w)`);
 }
 

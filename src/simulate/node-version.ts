@@ -1,4 +1,4 @@
-const supported = "Node.js 26";
+const supported = "Node.js 26, from 26.15 on";
 const testedMajors = [26];
 
 export function selfTestFailure(version: string, detail: string): string {

@@ -1,6 +1,4 @@
-import * as fs from "node:fs";
 import { expect } from "chai";
-import { skipLoudly } from "../support/skip.ts";
 import { bothOutputs } from "./support/run.ts";
 
 // The simulated file system is that of Linux.
@@ -11,8 +9,7 @@ import { bothOutputs } from "./support/run.ts";
     expect(simulated).to.equal(real);
   });
 
-  it("creates temporary files as the real one does @slow", async function () {
-    if (!("mkstemp" in fs)) skipLoudly(this, "this Node.js has no fs.mkstemp");
+  it("creates temporary files as the real one does @slow", async () => {
     const { real, simulated } = await bothOutputs("mkstemp.cjs");
     expect(real).to.include("ENOENT");
     expect(simulated).to.equal(real);

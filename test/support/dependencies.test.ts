@@ -18,6 +18,7 @@ const productionPackages: readonly string[] = [
   "@js-sdsl/ordered-map",
   "@opentelemetry/api",
   "@pinojs/redact",
+  "@prometheus-io/client",
   "@protobufjs/aspromise",
   "@protobufjs/base64",
   "@protobufjs/codegen",
@@ -37,7 +38,6 @@ const productionPackages: readonly string[] = [
   "atomic-sleep",
   "bintrees",
   "cjs-module-lexer",
-  "cli-progress",
   "cli-table3",
   "cliui",
   "color-convert",
@@ -57,14 +57,12 @@ const productionPackages: readonly string[] = [
   "node-zookeeper-client",
   "object-assign",
   "on-exit-leak-free",
-  "picocolors",
   "picomatch",
   "pino",
   "pino-abstract-transport",
   "pino-std-serializers",
   "pirates",
   "process-warning",
-  "prom-client",
   "properties-file",
   "protobufjs",
   "quick-format-unescaped",
@@ -91,7 +89,6 @@ const productionPackages: readonly string[] = [
   "y18n",
   "yargs",
   "yargs-parser",
-  "zstddec",
 ];
 
 interface LockedPackage {

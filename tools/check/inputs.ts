@@ -93,7 +93,7 @@ export function observedInputs(
 }
 
 function programInputs(tree: Tree, program: string, declared: readonly Input[]): Input[] {
-  // Node.js is traced, and tsx sends each module to esbuild.
+  // Node.js is traced. esbuild compiles only the files that a test has written.
   if (program === "node" || program === "esbuild") return [];
   return program === "tsc" ? typedInputs(tree) : assetInputs(tree, declared);
 }

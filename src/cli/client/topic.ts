@@ -256,7 +256,7 @@ async function tail(run: ClientRun, client: TopicClient, topic: string, values: 
       const tag = propertyOf(properties, propertyNames.tag);
       const originalTopic = originalTopicOf(message);
       const origin = originalTopic === undefined ? "" : `${escapeControls(originalTopic)}  `;
-      const body = await plainBody(message);
+      const body = plainBody(message);
       await run.print(
         {
           broker,

@@ -103,7 +103,7 @@ async function* messagesOf(
 }
 
 async function printLine(message: StoredMessage, withBody = true): Promise<void> {
-  const body = withBody ? ` BODY: ${new TextDecoder().decode(await plainBody(message))}` : "";
+  const body = withBody ? ` BODY: ${new TextDecoder().decode(plainBody(message))}` : "";
   const originalTopic = originalTopicOf(message);
   const origin = originalTopic === undefined ? "" : ` originalTopic=${originalTopic}`;
   print(
@@ -174,7 +174,7 @@ async function show(message: StoredMessage): Promise<void> {
     ["Store Host:", host(message.storeHost)],
     ["System Flag:", message.sysFlag],
     ["Properties:", `{${[...properties].map((pair) => pair.join("=")).join(", ")}}`],
-    ["Message Body:", new TextDecoder().decode(await plainBody(message))],
+    ["Message Body:", new TextDecoder().decode(plainBody(message))],
   ];
   for (const [name, value] of lines) print(`${name.padEnd(20)} ${value}`);
 }

@@ -1,6 +1,5 @@
 import { performance } from "node:perf_hooks";
-import type { SingleBar } from "cli-progress";
-import { unguarded } from "../../prod/platform/process/terminal.ts";
+import { ProgressLine } from "../../prod/platform/process/progress-line.ts";
 import { tuneGarbageCollection } from "../../prod/runtime/lifecycle/garbage-collection.ts";
 import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
@@ -22,17 +21,17 @@ export async function simulateMany(args: SimArguments, interrupt: Interrupt): Pr
   const untested = new Untested(args.plan.overrides);
   const started = performance.now();
   const total = args.lastSeed - args.firstSeed + 1;
-  const bar = await progressBar(total);
+  const progress = new ProgressLine();
   const add = (result: RunResult): void => {
     summary.add(result);
     untested.add(result);
-    bar?.increment(1, { failed: summary.failed.length });
+    progress.showOnTerminal(() => progressText(summary, total, performance.now() - started));
   };
   try {
     if (args.jobs === 1 || total === 1) await inThisThread(args, interrupt, add);
     else await runInWorkers([args], interrupt, add);
   } finally {
-    bar?.stop();
+    progress.stop();
   }
   const interrupted = interrupt.requested && summary.seeds < total;
   if (interrupted) process.stderr.write(`interrupted after ${summary.seeds} of ${total} seeds\n`);
@@ -77,23 +76,8 @@ async function inThisThread(
   }
 }
 
-/** Shown only on a terminal, and on stderr, because stdout carries data. */
-async function progressBar(total: number): Promise<SingleBar | undefined> {
-  if (!process.stderr.isTTY) return undefined;
-  const { default: cliProgress } = await import("cli-progress");
-  const bar = new cliProgress.SingleBar({
-    format: "{bar} {value}/{total} seeds | {rate} seeds/s | {eta_formatted} left | {failed} failed",
-    barsize: 30,
-    hideCursor: true,
-    clearOnComplete: true,
-    stream: unguarded(process.stderr),
-  });
-  const started = performance.now();
-  bar.start(total, 0, { failed: 0, rate: "-" });
-  bar.on("redraw-pre", () => {
-    const done = (bar as unknown as { readonly value: number }).value;
-    const perSecond = (done * 1_000) / Math.max(1, performance.now() - started);
-    (bar as unknown as { payload: { rate: string } }).payload.rate = perSecond.toFixed(1);
-  });
-  return bar;
+function progressText({ seeds, failed }: Summary, total: number, elapsedMs: number): string {
+  const perSecond = (seeds * 1_000) / elapsedMs;
+  const left = Math.ceil((total - seeds) / perSecond);
+  return `${seeds}/${total} seeds | ${perSecond.toFixed(1)} seeds/s | ${left} s left | ${failed.length} failed`;
 }

@@ -6,7 +6,7 @@ import { putU32 } from "./bytes.ts";
  * Source: RFC 3174.
  */
 export function sha1Base64(bytes: Uint8Array): string {
-  return base64(sha1(bytes));
+  return sha1(bytes).toBase64();
 }
 
 function rotate(word: number, bits: number): number {
@@ -48,18 +48,4 @@ function mix(hash: Int32Array, words: Int32Array): void {
     [e, d, c, b, a] = [d, c, rotate(b, 30), a, next];
   }
   for (const [i, value] of [a, b, c, d, e].entries()) hash[i] = ((hash[i] as number) + value) | 0;
-}
-
-const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-function base64(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += 3) {
-    const left = bytes.length - at;
-    const group = ((bytes[at] as number) << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
-    text += digits.charAt(group >> 18) + digits.charAt((group >> 12) & 63);
-    text += left > 1 ? digits.charAt((group >> 6) & 63) : "=";
-    text += left > 2 ? digits.charAt(group & 63) : "=";
-  }
-  return text;
 }

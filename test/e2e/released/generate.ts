@@ -1,7 +1,7 @@
 /**
  * Writes the fixtures of the tests in this folder with the servers and libraries of a released, built checkout:
  *
- *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT RELEASE [clusters]
+ *     node --conditions=quorumlog-source test/e2e/released/generate.ts CHECKOUT RELEASE [clusters]
  *
  * With `clusters`, it writes only those.
  */

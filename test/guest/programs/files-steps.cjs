@@ -19,7 +19,7 @@ function sync(path) {
 console.log(JSON.stringify(contents(".")));
 // A new directory is durable immediately.
 if (process.argv[2] !== "once" || fs.mkdirSync("/tmp/started", { recursive: true }) !== undefined) {
-  const steps = new Function("__name", `return ${process.env.STEPS}`)((f) => f);
+  const steps = new Function(`return ${process.env.STEPS}`)();
   void Promise.resolve(steps(fs, sync)).then(
     (result) => result === undefined || console.log(JSON.stringify(result)),
   );

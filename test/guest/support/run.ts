@@ -46,8 +46,7 @@ function programOf(given) {
  */
 export function run({ hosts = {}, client, data, seed = 1, seconds = 10, request = {}, ...rest }) {
   const isSource = typeof client === "function" || /=>/.test(client);
-  // tsx names functions through a helper, and wraps dynamic imports.
-  const source = `const __name = (f) => f; export default ${String(client).replace(/\.then\(s=>\{const e="default".*?\}\)/g, "")}`;
+  const source = `export default ${client}`;
   const plan = {
     name: "test",
     hosts: Object.entries(hosts).map(([name, host]) => ({ name, restart: false, ...programOf(host) })),

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
-import pc from "picocolors";
+import { coloursFor } from "#cli/command/colours";
 import { overviewText } from "#cli/status/render";
 import { overviewOf } from "#operate/inspect/diagnose/overview";
 import type { Snapshot } from "#operate/inspect/snapshot";
@@ -359,7 +359,7 @@ describe("the problems of a cluster", () => {
     const brokerProxies = [
       serverAt("broker-proxy", "a\x1b[2J:1", { version: "\x07", notReady: ["\x1b[31m"] }),
     ];
-    const text = overviewText(overviewOf(snapshotOf({ brokerProxies })), pc.createColors(false));
+    const text = overviewText(overviewOf(snapshotOf({ brokerProxies })), coloursFor(process.stdout, false));
     expect(text.replaceAll("\n", ""))
       .to.contain("not ready")
       .and.not.match(/\p{Cc}/u);
@@ -411,7 +411,7 @@ describe("the wording of the status", () => {
   it("says in its last line that the count of servers is incomplete", () => {
     const gaps = [{ roles: [], text: "Nothing is known about h0:2181.", advice: "Check the address." }];
     const overview = overviewOf(snapshotOf({ groups: [groupOf(three)], gaps }));
-    expect(overviewText(overview, pc.createColors(false)).split("\n").at(-1)).to.equal(
+    expect(overviewText(overview, coloursFor(process.stdout, false)).split("\n").at(-1)).to.equal(
       "Unavailable: 3 of 3 servers ready, but part of the cluster could not be examined.",
     );
   });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import pc from "picocolors";
+import { coloursFor } from "#cli/command/colours";
 import { overviewText } from "#cli/status/render";
 import { overviewOf } from "#operate/inspect/diagnose/overview";
 import { verdictOf } from "#operate/inspect/verdict";
@@ -92,7 +92,7 @@ describe("the status of a group", () => {
     const killed = (server) => ({ ...failed(server), peerAddress: "h1:1" });
     const overview = overviewOf(snapshotOf({ groups: [groupWith("broker", undefined, killed)] }));
     expect(overview.services[0].servers[1]).to.include({ address: null, peerAddress: "h1:1" });
-    expect(overviewText(overview, pc.createColors(false))).to.contain("(peer port h1:1) is down");
+    expect(overviewText(overview, coloursFor(process.stdout, false))).to.contain("(peer port h1:1) is down");
   });
 });
 

@@ -106,7 +106,7 @@ async function* merged(visit: Visit, brokers: Brokers, queues: Queues): AsyncGen
     for (const [name, value] of properties) if (!routineProperties.includes(name)) searched += `\n${value}`;
     yield {
       cursor: readers.map(({ offset }) => offset).join("_"),
-      data: await plainBody(message, plainBytesMax),
+      data: plainBody(message, plainBytesMax),
       properties: searched,
       describe: () => describe(visit, queue, message, hasOneGroup),
     };
@@ -180,7 +180,7 @@ export async function messagePage(visit: Visit): Promise<Page> {
   if (message?.queueOffset !== offset)
     throw new CommandFault("no-such-message", `The queue has no message at offset ${offset}.`);
   const { storedAt, bornAt, bornHost, storeHost, commitLogOffset, reconsumed, sysFlag, body } = message;
-  const data = await plainBody(message, plainBytesMax);
+  const data = plainBody(message, plainBytesMax);
   return {
     trail: [...trail, named(`offset ${offset}`)],
     facts: [

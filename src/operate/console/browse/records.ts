@@ -51,7 +51,7 @@ function patternOf({ query: { search } }: Link): RegExp | undefined {
   if (!search) return undefined;
   if (search.length > searchCharsMax)
     throw new CommandFault("bad-arguments", `Search for at most ${searchCharsMax} characters.`);
-  return new RegExp(search.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"), "iu");
+  return new RegExp(RegExp.escape(search), "iu");
 }
 
 /** One page of the records, or of those that contain the parameter `search`. */

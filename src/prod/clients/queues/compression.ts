@@ -1,6 +1,4 @@
-import { inflateSync, type Zlib } from "node:zlib";
-import type { ZSTDDecoder } from "zstddec";
-import { required } from "../../../core/base/assert.ts";
+import { inflateSync, type Zlib, zstdDecompressSync } from "node:zlib";
 import { decompressLz4Frames } from "../../../core/base/lz4.ts";
 import { mebibyte } from "../../../core/base/units.ts";
 import { sysFlags } from "../../../core/broker/protocol/codes.ts";
@@ -16,20 +14,9 @@ export interface Decompressed {
 
 /** By the compression bits of `sysFlag`. Clients that know only zlib set none. */
 const codecs = ["zlib", "lz4", "zstd", "zlib"] as const;
-/** A Zstandard frame that holds one zero byte. */
-const oneByteFrame = Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd, 0x20, 1, 9, 0, 0, 0);
-let zstd: ZSTDDecoder | undefined;
 
 function codecOf({ sysFlag }: Body): (typeof codecs)[number] | "none" | undefined {
   return (sysFlag & sysFlags.compressed) === 0 ? "none" : codecs[(sysFlag & sysFlags.compression) >>> 8];
-}
-
-/** Call before `decompress`. Zstandard's decoder is a WebAssembly module, which most processes never need. */
-export async function loadDecoders(messages: readonly Body[]): Promise<void> {
-  if (zstd !== undefined || !messages.some((message) => codecOf(message) === "zstd")) return;
-  const decoder = new (await import("zstddec")).ZSTDDecoder();
-  await decoder.init();
-  zstd = decoder;
 }
 
 /**
@@ -60,14 +47,14 @@ function inflate(body: Uint8Array, bytesMax: number): Decompressed | undefined {
 }
 
 function decompressZstd(body: Uint8Array, bytesMax: number): Uint8Array | undefined {
-  // The decoder reports an error as an empty result. A leading byte distinguishes that from an empty body.
-  const decoder = required(zstd, "the decoder is loaded before it is used");
-  const plain = decoder.decode(Buffer.concat([oneByteFrame, body]), bytesMax + 1);
-  return plain.length === 0 ? undefined : plain.subarray(1);
+  try {
+    return zstdDecompressSync(body, { maxOutputLength: bytesMax });
+  } catch {
+    return undefined;
+  }
 }
 
 /** For tools: a body that cannot be decompressed is returned unchanged. */
-export async function plainBody(message: Body, bytesMax: number = 64 * mebibyte): Promise<Uint8Array> {
-  await loadDecoders([message]);
+export function plainBody(message: Body, bytesMax: number = 64 * mebibyte): Uint8Array {
   return decompress(message, bytesMax)?.plain ?? message.body;
 }

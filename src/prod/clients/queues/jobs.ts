@@ -13,8 +13,7 @@ export const isCompressed = ({ sysFlag }: StoredMessage): boolean => (sysFlag & 
 
 /** Apache's Java producer compresses bodies above 4 KiB. @returns undefined if it is corrupt or too large. */
 export async function decompressed(message: StoredMessage): Promise<Uint8Array | undefined> {
-  const { decompress, loadDecoders } = await import("./compression.ts");
-  await loadDecoders([message]);
+  const { decompress } = await import("./compression.ts");
   return decompress(message, plainBytesMax)?.plain;
 }
 

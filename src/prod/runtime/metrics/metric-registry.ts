@@ -1,7 +1,7 @@
 import { required } from "../../../core/base/assert.ts";
 import type { DurationHistogram } from "./counters.ts";
 import { metricSections } from "./metric-table.ts";
-import { Counter, Gauge, Registry } from "./prom-client.ts";
+import { Counter, Gauge, Registry } from "./prometheus-client.ts";
 
 type Labels = { readonly [label: string]: string };
 type Collect = (add: (value: number, labels?: Labels) => void) => void | Promise<void>;

@@ -32,8 +32,7 @@ export function spawnSyncBinding(guest: Guest): Binding {
 
 export function processWrapBinding(guest: Guest): Binding {
   class Process {
-    /** Late versions of Node.js 26 pass the options one by one. */
-    spawn(options: SpawnOptions, args = options.args): number {
+    spawn(_file: string, args: readonly string[]): number {
       return spawn(guest, args);
     }
 

@@ -91,7 +91,7 @@ function onEventLoop(guest: Guest, prepare: PrepareJob): unknown {
       if (this.#mode === real.kCryptoJobSync) return outcome;
       if (this.#mode === real.kCryptoJobAsync)
         return void guest.later(jobDelay, () => this.ondone?.(...outcome));
-      // In late versions of Node.js 26, a Web Crypto job returns a promise.
+      // A Web Crypto job returns a promise.
       const [cause, result] = outcome;
       const { Promise: GuestPromise, global } = guest.realm;
       const failure = (): unknown =>

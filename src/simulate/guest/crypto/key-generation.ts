@@ -60,7 +60,7 @@ function encodeKey(guest: Guest, key: KeyObject, encoding: readonly unknown[]): 
 }
 
 export function keyGenerationJobs(guest: Guest): Record<string, PrepareJob> {
-  // In late versions of Node.js 26, a job of Web Crypto creates the `CryptoKey` itself.
+  // A job of Web Crypto creates the `CryptoKey` itself.
   const isWebCrypto = (mode: number): boolean => mode === native["kCryptoJobWebCrypto"];
   const cryptoKey = (handle: KeyHandle, ...properties: unknown[]): object =>
     new (guest.builtin<{ InternalCryptoKey: new (...args: unknown[]) => object }>(

@@ -2,7 +2,6 @@ import { dirname, join } from "node:path/posix";
 import { posixPath } from "../../../prod/platform/process/platform.ts";
 import { isWithin } from "../files/mounts.ts";
 import { type Guest, type Realm, terminated } from "../guest.ts";
-import { nodeSources } from "../internals.ts";
 import { orUndefined } from "../or-undefined.ts";
 import type { Preloads } from "../process/node-options.ts";
 import { completeModuleApi, loadBuiltin } from "./builtins.ts";
@@ -21,8 +20,6 @@ import { findSubstitute } from "./substitutions.ts";
 /** The names under which `import` offers `module.exports`. */
 const commonJsNames = ["default", "module.exports"];
 const importableExtension = /^(?:\.[cm]?[jt]s|\.tsx|\.json|\.node|)$/;
-/** Late versions of Node.js 26 evaluate the main module at once, so its ticks precede its microtasks. */
-const hasSynchronousMain = nodeSources["internal/modules/run_main"]?.includes("importForEntryPoint");
 const paths = new Memo<string>(50_000);
 
 /** A linked module and all that it imports. */
@@ -139,8 +136,8 @@ export class Loader {
     SourceRecord.link(record);
     const fulfilled = (): void => resolve(record.namespace());
     const evaluate = (): void => this.#evaluator.evaluate(record, { fulfilled, rejected });
+    // Node.js evaluates the main module at once, so its ticks precede its microtasks.
     if (
-      hasSynchronousMain &&
       record === this.#main &&
       record.status === "linked" &&
       !moduleGraph(record).some(({ hasAwait }) => hasAwait)

@@ -20,7 +20,7 @@ export abstract class StreamHandle {
   #userBuffer: Uint8Array | undefined;
 
   abstract readonly writeQueueSize: number;
-  /** @param request null in late versions of Node.js 26, which expect a request back if the write blocks. */
+  /** @param request null if Node.js expects a request back when the write blocks. */
   abstract write(request: Request | null, bytes: Uint8Array): unknown;
   abstract shutdown(request: Request): number;
   abstract readStart(): number;

@@ -9,12 +9,11 @@ import { nodeSources, realBinding, realModule } from "../internals.ts";
 import { adoptByCurrent } from "./thread-hooks.ts";
 
 /**
- * Late versions of Node.js 26 align the pool of small buffers in memory, so a `byteOffset` depends on an address.
+ * Node.js aligns the pool of small buffers in memory, so a `byteOffset` depends on an address.
  * This loads the module again, with a pool that starts at offset 0.
  */
 function loadWithUnalignedPool(): { Buffer: BufferConstructor } {
   const internal = realModule("internal/buffer");
-  if (!("createUnsafeAlignedBuffer" in internal)) return realModule("buffer");
   const unaligned = { ...internal, createUnsafeAlignedBuffer: internal["createUnsafeBuffer"] };
   const { primordials } = realModule<{ primordials: object }>("internal/test/binding");
   const scope = {

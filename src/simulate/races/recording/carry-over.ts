@@ -46,7 +46,7 @@ export class CarryOver {
     this.#given.add(givenKey(value, slot));
     const found = [...this.#changed.keys()].filter((recorded) => value.includes(recorded));
     if (found.length === 0) return value;
-    const choices = found.sort((a, b) => b.length - a.length).map((text) => text.replace(/\W/g, "\\$&"));
+    const choices = found.sort((a, b) => b.length - a.length).map(RegExp.escape);
     const pattern = new RegExp(`(?<![A-Za-z\\d])(?:${choices.join("|")})(?![A-Za-z\\d])`, "g");
     return value.replace(pattern, (recorded) => this.#changed.get(recorded) ?? recorded);
   }

@@ -2,7 +2,7 @@ import { deflateSync, gunzipSync } from "node:zlib";
 import { expect } from "chai";
 import * as fc from "fast-check";
 import { requests } from "#core/broker/protocol/codes";
-import { decompress, loadDecoders } from "#prod/clients/queues/compression";
+import { decompress } from "#prod/clients/queues/compression";
 import { deliveredMessage } from "#prod/servers/broker/proxy/message-format";
 import {
   InProcessCluster,
@@ -29,8 +29,6 @@ const samples = {
 };
 
 describe("a compressed body", () => {
-  before(() => loadDecoders(Object.values(samples)));
-
   for (const [name, { sysFlag, body }] of Object.entries(samples))
     it(`from ${name} is decompressed up to a limit, and never in part`, async () => {
       expect(Buffer.from(decompress({ sysFlag, body }, text.length).plain).toString()).to.equal(text);

@@ -16,7 +16,6 @@ import { isReceipt } from "../../../../core/broker/protocol/request-rules.ts";
 import { fromJson } from "../../../../core/broker/state/entries.ts";
 import { asFault } from "../../../../core/io/faults.ts";
 import type { TaskHealth } from "../../../../core/io/task-health.ts";
-import { loadDecoders } from "../../../clients/queues/compression.ts";
 import { completeWith, promisedTask } from "../../../platform/process/promised.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { type BrokerRoutes, routeNamed } from "./broker-routes.ts";
@@ -135,7 +134,6 @@ export class GrpcMessages {
       return [{ status: refusal(codes.noMessage, "there is no message") }];
     if (answer.code !== responseCodes.success) return [{ status: statusOf(answer) }];
     const messages = decodeMessages(answer.body);
-    await loadDecoders(messages);
     if (call.isCancelled()) {
       for (const receipt of receiptsOf(answer))
         this.renewals.release(this.invisibleMessage(settleRequestOf(request, receipt), client));

@@ -1,7 +1,6 @@
 import { requests, responseCodes } from "../../../../core/broker/protocol/codes.ts";
 import { decodeMessages } from "../../../../core/broker/protocol/message.ts";
 import type { Fields, RemotingCommand } from "../../../../core/broker/protocol/remoting.ts";
-import { loadDecoders } from "../../../clients/queues/compression.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { type BrokerRoutes, routeNamed } from "./broker-routes.ts";
 import type { StreamingCall } from "./grpc-calls.ts";
@@ -79,7 +78,6 @@ export class GrpcPulls {
       expressionType: type === bySql ? "SQL92" : "TAG",
     };
     const response = await this.send(requests.pullMessage, request, fields, pollMs);
-    if (response.code === responseCodes.success) await loadDecoders(decodeMessages(response.body));
     return parts(response, request, bodyLimitsOf(language));
   }
 

@@ -139,7 +139,7 @@ export interface DeliveryInfo {
 export const receiptHandleOf = ({ group, receipt }: Pick<DeliveryInfo, "group" | "receipt">): string =>
   `${group} ${receipt}`;
 
-/** Call `loadDecoders` first. @returns undefined if the body is too large for the client, or cannot be decompressed. */
+/** @returns undefined if the body is too large for the client, or cannot be decompressed. */
 export function deliveredMessage(
   message: StoredMessage,
   delivery: DeliveryInfo | Pick<DeliveryInfo, "group">,

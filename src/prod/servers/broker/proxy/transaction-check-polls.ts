@@ -3,7 +3,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { assert } from "../../../../core/base/assert.ts";
 import { requests, responseCodes } from "../../../../core/broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../../../../core/broker/protocol/message.ts";
-import { loadDecoders } from "../../../clients/queues/compression.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { type BrokerRoutes, routeNamed } from "./broker-routes.ts";
 import { leaderTimeouts } from "./grpc-status.ts";
@@ -141,7 +140,6 @@ export class TransactionCheckPolls {
     if (code === responseCodes.pullNotFound) return "answered";
     if (code !== responseCodes.success) return "failed";
     const halves = decodeMessages(body);
-    await loadDecoders(halves);
     if (this.producers.has(session)) for (const half of halves) onCheck(session, group, half);
     return "answered";
   }
