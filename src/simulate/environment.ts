@@ -1,11 +1,11 @@
 /** The environment variables with which CI widens every simulation. */
 import { randomInt } from "node:crypto";
+import { millisecond, parseMicros } from "../core/base/units.ts";
 import type { Config } from "./config.ts";
 import { invalid } from "./values.ts";
 
 /** The summary holds a result for each. */
 export const seedsMax = 1_000_000;
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 const budgetMsMax = 24 * 3_600_000;
 const randomSeedMax = 2 ** 31;
 
@@ -33,8 +33,7 @@ export function testTimeoutMs(): number {
 export function requestedBudgetMs(): number | undefined {
   const text = process.env["QUORUMLOG_BUDGET"] ?? "";
   if (text === "") return undefined;
-  const [, amount, unit = ""] = /^(\d+(?:\.\d+)?)(\w+)$/.exec(text) ?? [];
-  const ms = Number(amount) * Number(unitsMs[unit]);
+  const ms = (parseMicros(text) ?? 0) / millisecond;
   if (ms > 0 && ms <= budgetMsMax) return ms;
   throw invalid("QUORUMLOG_BUDGET", "a time of up to 24h, such as 30s or 5m", text);
 }

@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
@@ -5,7 +6,7 @@ import { root } from "../prod/platform/process/invocation.ts";
 
 /** The folders of the simulator and of `simulate`. With source maps, frames name `src`. */
 const ownFolders = ["dist", "src"].flatMap((tree) =>
-  ["sim/", "cli/sim/", "explain/", "simulate/"].map((folder) => path.join(root, tree, folder)),
+  ["sim/", "cli/sim/", "cli/races/", "explain/", "simulate/"].map((folder) => path.join(root, tree, folder)),
 );
 /** A frame has a path or a URL, which differ on Windows and if there is a space. Vitest has forward slashes. */
 const ownPrefixes = ownFolders.flatMap((folder) => [
@@ -21,6 +22,13 @@ export function printable(text: string): string {
     .replace(/\r?\n/g, "\n")
     .replaceAll("\t", "  ")
     .replace(/(?!\n)[\p{Cc}\p{Bidi_Control}]/gu, "\ufffd");
+}
+
+/** A file's text: UTF-8, or UTF-16 with a byte order mark, which PowerShell writes. Undefined for anything else. */
+export function fileText(bytes: Uint8Array): string | undefined {
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.subarray(0, 2).toHex()];
+  const isText = encoding !== undefined || (isUtf8(bytes) && !bytes.includes(0));
+  return isText ? new TextDecoder(encoding).decode(bytes) : undefined;
 }
 
 export function truncated(text: string, charsMax: number): string {

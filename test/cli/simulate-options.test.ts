@@ -97,8 +97,8 @@ describe("the options of simulate", () => {
 
   it("names an untested or failing version of Node.js, and the supported ones", () => {
     expect(untestedVersion("26.1.0")).to.equal(undefined);
-    expect(untestedVersion("24.16.0")).to.match(/not tested on Node\.js 24\.16\.0.*only Node\.js 26\./);
-    expect(untestedVersion("27.0.1")).to.match(/not tested on Node\.js 27\.0\.1.*only Node\.js 26\./);
+    expect(untestedVersion("24.16.0")).to.match(/not tested on Node\.js 24\.16\.0.*only Node\.js 26, from/);
+    expect(untestedVersion("27.0.1")).to.match(/not tested on Node\.js 27\.0\.1.*only Node\.js 26, from/);
     expect(selfTestFailure("26.0.0", "why")).to.match(
       /self-test on Node\.js 26\.0\.0.*supports Node\.js 26, from 26\.15 on.*why/s,
     );

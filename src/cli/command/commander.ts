@@ -1,4 +1,5 @@
 import { type Command, CommanderError, InvalidArgumentError } from "commander";
+import { millisecond, parseMicros } from "../../core/base/units.ts";
 import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
 
 const timeoutMsMax = 24 * 3_600_000;
@@ -65,9 +66,7 @@ export function matching(pattern: RegExp, allowed: string): (text: string) => st
 
 /** `500ms`, `10s`, `2m`; a bare number is in milliseconds. */
 export function durationMs(text: string): number {
-  const match = /^(\d{1,9})(ms|s|m)?$/.exec(text);
-  const scale = { ms: 1, s: 1_000, m: 60_000 }[match?.[2] ?? "ms"] ?? 1;
-  const value = Number(match?.[1]) * scale;
+  const value = Math.round((parseMicros(/^\d+$/.test(text) ? `${text}ms` : text) ?? 0) / millisecond);
   if (value >= 1 && value <= timeoutMsMax) return value;
   throw new InvalidArgumentError(
     "Allowed: a time from 1ms to 24h, such as 500ms, 10s or 2m; a bare number is in milliseconds.",

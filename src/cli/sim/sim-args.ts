@@ -2,12 +2,13 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import type { Micros } from "../../core/base/units.ts";
+import { parseMicros } from "../../core/base/units.ts";
 import { type DecisionFile, parseDecisionFile } from "../../explain/decision-file.ts";
 import { suggestion } from "../../prod/platform/process/suggest.ts";
 import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { nodeCounts, type RunOptions } from "../../sim/engine/scenario.ts";
 import { parseOverrides, SettingError } from "../../sim/faults/overrides.ts";
-import { knobPaths, parseMicros } from "../../sim/faults/settings.ts";
+import { knobPaths } from "../../sim/faults/settings.ts";
 import { findSimulation, isModule, moduleOf, type Simulation } from "./simulation.ts";
 
 /** The options of `quorumlog sim` as commander parses them. */

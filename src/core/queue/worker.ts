@@ -76,8 +76,8 @@ export class Worker {
   private state: "working" | "stopping" | "ended" = "working";
   private failure: QueueFault | undefined;
   private stopTimer: Timer | undefined;
-  /** Since when the leaders have had a problem. Infinity once that has been reported. */
-  private outageSince: Micros | undefined;
+  /** Set while the leaders have a problem. Each outage is reported once. */
+  private outage: { readonly since: Micros; isReported: boolean } | undefined;
   private isAdvanceScheduled = false;
 
   /** @param newPopId is unique among the pops of the client. */
@@ -164,9 +164,9 @@ export class Worker {
   private reportOutage(): void {
     const { problem } = this.leaders;
     const now = this.context.clock.monotonic();
-    this.outageSince = problem === undefined ? undefined : (this.outageSince ?? now);
-    if (now - (this.outageSince ?? now) < outageWarningDelay) return;
-    this.outageSince = Number.POSITIVE_INFINITY;
+    this.outage = problem === undefined ? undefined : (this.outage ?? { since: now, isReported: false });
+    if (this.outage?.isReported !== false || now - this.outage.since < outageWarningDelay) return;
+    this.outage.isReported = true;
     this.events.warn(
       new QueueFault("unavailable", `the worker of ${this.settings.topic} is waiting: ${problem}`),
     );

@@ -1,4 +1,4 @@
-import { type Micros, mebibyte, millisecond, second } from "../../core/base/units.ts";
+import { type Micros, mebibyte, millisecond, parseMicros, second } from "../../core/base/units.ts";
 import type { SeededRandom } from "../world/random.ts";
 import type { WorldKnob } from "../world/settings.ts";
 import { faultDescriptions, faultNames, isOccasional, type NemesisFault } from "./catalogue.ts";
@@ -325,25 +325,6 @@ export function formatMicros(value: Micros): string {
   if (value !== 0 && value % second === 0) return `${value / second}s`;
   if (value !== 0 && value % millisecond === 0) return `${value / millisecond}ms`;
   return `${value}us`;
-}
-
-const times: { readonly [suffix: string]: number } = {
-  us: 1,
-  ms: millisecond,
-  s: second,
-  m: 60 * second,
-  h: hour,
-};
-
-/**
- * Parses `60s`, `250ms`, `2.5s`, `1m` or `800us`, rounded to microseconds. @returns undefined if the text is
- * not a valid time.
- */
-export function parseMicros(text: string): Micros | undefined {
-  const match = /^(\d+(?:\.\d+)?)(us|ms|s|m|h)$/.exec(text.trim());
-  if (match === null) return undefined;
-  const value = Math.round(Number(match[1]) * (times[match[2] as string] as number));
-  return Number.isSafeInteger(value) ? value : undefined;
 }
 
 const sizes: { readonly [suffix: string]: number } = {

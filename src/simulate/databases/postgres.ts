@@ -1,10 +1,9 @@
-import { isUtf8 } from "node:buffer";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { hasPosixShell } from "../../prod/platform/process/platform.ts";
 import type { PostgresPlan } from "../guest/databases/postgres/protocol.ts";
 import { isDirectory } from "../mounts.ts";
-import { shortPath } from "../text.ts";
+import { fileText, shortPath } from "../text.ts";
 import { checkedString, fieldsOf, integerOf, invalid, listOf, OptionError, pathOf } from "../values.ts";
 import type { DatabaseHost, DatabaseKind, DatabaseOptions } from "./hosts.ts";
 import { findPostgres, installationHint, serverDirectory } from "./postgres-installation.ts";
@@ -104,12 +103,9 @@ function readSchema(option: string, value: unknown, bases: readonly string[]): P
   }));
 }
 
-/** PowerShell redirects output as UTF-16. */
 function readScript(option: string, file: string): string {
-  const bytes = fs.readFileSync(file);
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)];
-  if (encoding !== undefined || (isUtf8(bytes) && !bytes.includes(0)))
-    return new TextDecoder(encoding).decode(bytes);
+  const text = fileText(fs.readFileSync(file));
+  if (text !== undefined) return text;
   throw new OptionError(
     `${option}: ${shortPath(file)} is not UTF-8 text. Convert it, or create it with \`pg_dump --format=plain --encoding=UTF8\`.`,
   );

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
+import { parseMicros } from "#core/base/units";
 import { parseOverrides } from "#sim/faults/overrides";
 import {
   calmSettings,
@@ -9,7 +10,6 @@ import {
   knobPaths,
   knobs,
   parseKnob,
-  parseMicros,
 } from "#sim/faults/settings";
 import { SeededRandom } from "#sim/world/random";
 

@@ -222,7 +222,14 @@ export class Examination {
     const { isDouble, recorded, base } = this.pair;
     const anchor = recorded[this.orders[0] as Side];
     const changes = anchor.base === base ? anchor.changes : undefined;
-    return new Judge(this.serial, repeats, isDouble, this.ledger.isExcluded, changes, omitsExpiring);
+    return new Judge({
+      serial: this.serial,
+      repeats,
+      isDouble,
+      isExcluded: this.ledger.isExcluded,
+      recorded: changes,
+      omitsExpiring,
+    });
   }
 }
 

@@ -24,27 +24,29 @@ export interface Anomaly {
 
 const sides = ["A", "B"] as const;
 
+interface JudgeOptions {
+  /** At least two runs of each order. */
+  readonly serial: readonly SerialRun[];
+  /** Runs of one trial. What differs between them is masked too. */
+  readonly repeats: readonly Outcome[];
+  readonly isDouble: boolean;
+  readonly isExcluded: Exclusion;
+  /**
+   * What the first request of the first run changed in the script, if that began with the same data. Only the
+   * service's memory differed then.
+   */
+  readonly recorded: Changes<Row> | undefined;
+  /** Set for a trial during which Redis keys may have expired. */
+  readonly omitsExpiring: boolean;
+}
+
 export class Judge {
   readonly masks: Masks;
   private readonly serial: readonly SerialRun[];
   private readonly isDouble: boolean;
   private readonly omitsExpiring: boolean;
 
-  /**
-   * @param serial at least two runs of each order.
-   * @param repeats runs of one trial. What differs between them is masked too.
-   * @param recorded what the first request of the first run changed in the script, if that began with the same data.
-   * Only the service's memory differed then.
-   * @param omitsExpiring for a trial during which Redis keys may have expired.
-   */
-  constructor(
-    serial: readonly SerialRun[],
-    repeats: readonly Outcome[],
-    isDouble: boolean,
-    isExcluded: Exclusion,
-    recorded: Changes<Row> | undefined,
-    omitsExpiring: boolean,
-  ) {
+  constructor({ serial, repeats, isDouble, isExcluded, recorded, omitsExpiring }: JudgeOptions) {
     this.serial = serial;
     this.isDouble = isDouble;
     this.omitsExpiring = omitsExpiring;

@@ -1,8 +1,10 @@
 /** Reads a HAR 1.2 file as browsers export it. The file holds credentials, so no error quotes its contents. */
 import { isUtf8 } from "node:buffer";
+
 import * as fs from "node:fs";
 import { InputError } from "../../../prod/platform/process/command-fault.ts";
 import { hostMessage } from "../../../prod/platform/process/host-error.ts";
+import { fileText } from "../../text.ts";
 import type { Fields } from "../../values.ts";
 import { decoded, type Exchange, type Headers, header, replyCharsMax } from "./exchange.ts";
 
@@ -49,11 +51,10 @@ export function parseHar(bytes: Uint8Array): HarEntry[] {
 }
 
 function parseJson(bytes: Uint8Array): unknown {
-  const start = Buffer.from(bytes.subarray(0, 2)).toString("hex");
+  const start = bytes.subarray(0, 2).toHex();
   if (start === "1f8b" || start === "504b") throw new InputError("It is compressed. Extract it first.");
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[start] ?? "utf-8";
-  if (encoding === "utf-8" && !isUtf8(bytes)) throw new InputError(`It is not UTF-8 text. ${exportAgain}`);
-  const text = new TextDecoder(encoding).decode(bytes);
+  const text = fileText(bytes);
+  if (text === undefined) throw new InputError(`It is not UTF-8 text. ${exportAgain}`);
   if (text.trim() === "") throw new InputError(`It is empty. ${exportAgain}`);
   try {
     return JSON.parse(text);
