@@ -41,8 +41,7 @@ export async function runInChild<Verdict extends object>(
   judge: (reply: Reply, ask: Ask) => Promise<Verdict>,
 ): Promise<Verdict> {
   const key = launch.flags.join(" ");
-  const pool = pools.get(key) ?? new WorkerPool(() => new Child(launch.flags));
-  pools.set(key, pool);
+  const pool = pools.getOrInsertComputed(key, () => new WorkerPool(() => new Child(launch.flags)));
   for (;;) {
     while (running >= Math.max(launch.jobs, os.availableParallelism())) await vacancy(signal);
     signal.throwIfAborted();

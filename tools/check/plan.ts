@@ -225,9 +225,10 @@ export class Plan {
 
   private simulationInputs(scenario: string): readonly Input[] {
     const entries = [`scenarios/${scenario}.ts`, "tools/check/scenario-worker.ts"];
-    const inputs = this.simulations.get(scenario) ?? [...moduleInputs(this.tree, entries), ...this.shared];
-    this.simulations.set(scenario, inputs);
-    return inputs;
+    return this.simulations.getOrInsertComputed(scenario, () => [
+      ...moduleInputs(this.tree, entries),
+      ...this.shared,
+    ]);
   }
 
   private trustingBase(triggers: readonly Input[]): Pick<Step, "triggers"> {

@@ -74,9 +74,7 @@ export class Tree {
   }
 
   fingerprint(input: Input): string {
-    const fingerprint = this.fingerprints.get(input) ?? this.computeFingerprint(input);
-    this.fingerprints.set(input, fingerprint);
-    return fingerprint;
+    return this.fingerprints.getOrInsertComputed(input, () => this.computeFingerprint(input));
   }
 
   /** The source that the build compiles or copies to a path under dist. Any other path is its own source. */
@@ -102,10 +100,9 @@ export class Tree {
   }
 
   private importedBy(file: string): readonly string[] {
-    const targets =
-      this.imported.get(file) ?? this.compiled(file).imports.map((name) => this.resolve(name, file));
-    this.imported.set(file, targets);
-    return targets;
+    return this.imported.getOrInsertComputed(file, () =>
+      this.compiled(file).imports.map((name) => this.resolve(name, file)),
+    );
   }
 
   private resolve(specifier: string, importer: string): string {
@@ -117,11 +114,9 @@ export class Tree {
   }
 
   private compiled(file: string): CompiledModule {
-    const module =
-      this.modules.get(file) ??
-      this.memo(`code ${this.fingerprint(`text:${file}`)}`, () => compile(this.text(file)));
-    this.modules.set(file, module);
-    return module;
+    return this.modules.getOrInsertComputed(file, () =>
+      this.memo(`code ${this.fingerprint(`text:${file}`)}`, () => compile(this.text(file))),
+    );
   }
 
   private computeFingerprint(input: Input): string {

@@ -147,9 +147,9 @@ export class MutantPool {
 
   private passesUnmutated(run: TrialRun, shared: Runner): Promise<boolean> {
     const key = `${run.scenario} ${run.seed} ${run.assertions}`;
-    const passes = this.baselineResults.get(key) ?? shared.run(run).then(({ verdict }) => verdict === "pass");
-    this.baselineResults.set(key, passes);
-    return passes;
+    return this.baselineResults.getOrInsertComputed(key, () =>
+      shared.run(run).then(({ verdict }) => verdict === "pass"),
+    );
   }
 
   private async finish(task: Task): Promise<void> {

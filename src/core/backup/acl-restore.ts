@@ -31,8 +31,10 @@ export function* createProtected(
   const distinct = new Map<string, readonly Acl[]>();
   const note = (store: AclStore, path: string, acl: readonly Acl[]): void => {
     const key = JSON.stringify(acl);
-    const widened = distinct.get(key) ?? [...acl, { perms: permissions.all, id: restorer }];
-    distinct.set(key, widened);
+    const widened = distinct.getOrInsertComputed(key, () => [
+      ...acl,
+      { perms: permissions.all, id: restorer },
+    ]);
     byStore.get(store)?.set(path, widened);
   };
   yield* backup.forEachItem(

@@ -153,8 +153,7 @@ export class BackupLease {
       const listedBefore = clock.monotonic();
       let isWaiting = false;
       for (const claim of names.filter(isClaim)) {
-        const first = watched.get(claim) ?? { since: listedBefore, names };
-        watched.set(claim, first);
+        const first = watched.getOrInsertComputed(claim, () => ({ since: listedBefore, names }));
         if (names.some((name) => claimOf(name) === claim && !first.names.includes(name)))
           throw new DiskFault("locked", `${path} is in use by another backup, restore or verification`);
         const isDead = hasLocalLock && claim.includes("-local-");

@@ -94,8 +94,7 @@ export class Reader {
     const delays = { min: this.config.retryDelayMin, max: this.config.retryDelayMax };
     const fresh = { backoff: new Backoff(delays, this.random), attempt: 0, notBefore: 0, probing: false };
     if (!isRead(request)) return fresh;
-    const shared = this.paces.get(keyOf(target)) ?? { pace: fresh, calls: 0 };
-    this.paces.set(keyOf(target), shared);
+    const shared = this.paces.getOrInsertComputed(keyOf(target), () => ({ pace: fresh, calls: 0 }));
     shared.calls += 1;
     return shared.pace;
   }

@@ -26,8 +26,7 @@ export class Refusals {
   /** @param index must be higher than all earlier ones. */
   add(index: number): void {
     const number = Math.floor(index / pageEntries);
-    const page = this.pages.get(number) ?? new Uint8Array(pageBytes);
-    this.pages.set(number, page);
+    const page = this.pages.getOrInsertComputed(number, () => new Uint8Array(pageBytes));
     const bit = index % pageEntries;
     page[bit >> 3] = (page[bit >> 3] as number) | (1 << (bit & 7));
   }

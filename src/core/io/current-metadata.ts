@@ -12,8 +12,9 @@ const barriers = new WeakMap<Metadata, Call<void>>();
  * @param read is repeated with the sync after a lost response, because a new session may see an older state.
  */
 export function readCurrent<T>(metadata: Metadata, read: () => Task<T>): Task<T> {
-  const barrier = barriers.get(metadata) ?? sharedCall<void>((done) => metadata.sync("/", done));
-  barriers.set(metadata, barrier);
+  const barrier = barriers.getOrInsertComputed(metadata, () =>
+    sharedCall<void>((done) => metadata.sync("/", done)),
+  );
   return withRetries(metadata, function* () {
     yield* wait(barrier);
     return yield* read();

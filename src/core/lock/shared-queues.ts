@@ -20,8 +20,10 @@ export class SharedQueues {
   list(path: string, done: Done<Queue>): void {
     const request: Call<Queue> = (listed) =>
       this.metadata.children(path, (error, children) => listed(error, queueOf(error ? [] : children)));
-    const listing = this.listings.get(path) ?? { call: sharedCall(request), callers: 0 };
-    this.listings.set(path, listing);
+    const listing = this.listings.getOrInsertComputed(path, () => ({
+      call: sharedCall(request),
+      callers: 0,
+    }));
     listing.callers += 1;
     listing.call((error, queue) => {
       listing.callers -= 1;

@@ -92,8 +92,7 @@ export class WriterTable {
    */
   checkpoint(now: Micros): Checkpoint {
     for (const history of this.writers.values()) {
-      const seenAt = this.seenAt.get(history.writer) ?? now;
-      this.seenAt.set(history.writer, seenAt);
+      const seenAt = this.seenAt.getOrInsert(history.writer, now);
       if (now - seenAt > writerIdleMax) this.evict(history, history.runs.length);
     }
     return { horizon: this.horizon, writers: [...this.writers.values()] };

@@ -83,11 +83,7 @@ export class Decisions {
 function byKindAndKey(list: readonly Decision[]): Map<string, Map<string, number | string>> {
   const kinds = new Map<string, Map<string, number | string>>();
   for (const { kind, key, value } of list) {
-    let keys = kinds.get(kind);
-    if (keys === undefined) {
-      keys = new Map();
-      kinds.set(kind, keys);
-    }
+    const keys = kinds.getOrInsertComputed(kind, () => new Map());
     keys.set(key, value ?? 1);
   }
   return kinds;

@@ -157,8 +157,7 @@ export class NetworkWorld implements EventTarget {
    * `address`. An undefined `to` removes the redirect. Existing connections from `from` to `address` break.
    */
   redirect(from: SimProcess, address: Address, to: Address | undefined): void {
-    const redirects = this.redirects.get(from) ?? new Map<Address, Address>();
-    this.redirects.set(from, redirects);
+    const redirects = this.redirects.getOrInsertComputed(from, () => new Map<Address, Address>());
     if (to === undefined) redirects.delete(address);
     else redirects.set(address, to);
     for (const end of this.ends(from)) if (end.dialled === address) end.breakInTransit();

@@ -75,11 +75,9 @@ export class ProcessRandom implements Random {
   }
 
   draw(stream: string, key: number): number {
-    let found = this.streams.get(stream);
-    if (found === undefined) {
-      found = this.random.stream(`${this.host}:${stream}`);
-      this.streams.set(stream, found);
-    }
+    const found = this.streams.getOrInsertComputed(stream, () =>
+      this.random.stream(`${this.host}:${stream}`),
+    );
     return found.draw(key);
   }
 }

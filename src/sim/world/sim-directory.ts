@@ -48,11 +48,7 @@ export class DirectoryTree {
   make(path: string): void {
     let at: SimDirectory = this.root;
     for (const name of namesOf(path)) {
-      let next = at.entries.get(name);
-      if (next === undefined) {
-        next = new SimDirectory();
-        at.entries.set(name, next);
-      }
+      const next = at.entries.getOrInsertComputed(name, () => new SimDirectory());
       if (!(next instanceof SimDirectory)) throw new DiskFault("exists", `a file is in the way of ${path}`);
       at = next;
     }

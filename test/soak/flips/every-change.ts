@@ -31,8 +31,7 @@ export class ChangeTally {
   }
 
   add(region: Region, { verdict, lost, mended }: Classified, unproven: number): void {
-    const verdicts = this.byRegion.get(region) ?? new Map<Verdict, number>();
-    this.byRegion.set(region, verdicts);
+    const verdicts = this.byRegion.getOrInsertComputed(region, () => new Map<Verdict, number>());
     verdicts.set(verdict, (verdicts.get(verdict) ?? 0) + 1);
     this.changes += 1;
     if (mended) this.mended += 1;

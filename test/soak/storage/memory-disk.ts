@@ -84,9 +84,7 @@ export class MemoryDisk implements Disk {
   killed(): MemoryDisk {
     const copies = new Map<Inode, Inode>();
     const copyOf = (inode: Inode): Inode => {
-      const copy = copies.get(inode) ?? inode.copy();
-      copies.set(inode, copy);
-      return copy;
+      return copies.getOrInsertComputed(inode, () => inode.copy());
     };
     const disk = this.sibling();
     for (const [name, inode] of this.names) disk.names.set(name, copyOf(inode));
@@ -106,8 +104,7 @@ export class MemoryDisk implements Disk {
     const inodes = new Map<Inode, Inode>();
     for (const name of [...names.keys()].sort()) {
       const inode = names.get(name) as Inode;
-      const after = inodes.get(inode) ?? inode.crashed(choose);
-      inodes.set(inode, after);
+      const after = inodes.getOrInsertComputed(inode, () => inode.crashed(choose));
       disk.names.set(name, after);
       disk.durableNames.set(name, after);
     }

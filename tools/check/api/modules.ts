@@ -50,9 +50,7 @@ export class Modules {
   }
 
   get(file: string): Module {
-    const module = this.parsed.get(file) ?? parseModule(file, this.read(file));
-    this.parsed.set(file, module);
-    return module;
+    return this.parsed.getOrInsertComputed(file, () => parseModule(file, this.read(file)));
   }
 
   /** @returns undefined for a global name, and an import for a name from another package. */

@@ -132,8 +132,7 @@ export class Pulls {
   private wait(connection: WireConnection, pull: Pull, waitMs: number): void {
     const { clock } = this.context;
     const key = queueKey(pull.topic, pull.queue);
-    const all = this.waiting.get(key) ?? new Set();
-    this.waiting.set(key, all);
+    const all = this.waiting.getOrInsertComputed(key, () => new Set());
     const pending: PendingPull = {
       ...pull,
       connection,

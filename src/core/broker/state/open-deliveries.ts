@@ -158,11 +158,10 @@ export class OpenDeliveries {
   }
 
   private deadlineListOf({ origin, hasFailed }: Delivery): SortedList<Delivery> {
-    let deadlines = this.byOrigin.get(origin);
-    if (deadlines === undefined) {
-      deadlines = { leased: new SortedList(byDeadline), failed: new SortedList(byDeadline) };
-      this.byOrigin.set(origin, deadlines);
-    }
+    const deadlines = this.byOrigin.getOrInsertComputed(origin, () => ({
+      leased: new SortedList(byDeadline),
+      failed: new SortedList(byDeadline),
+    }));
     return hasFailed ? deadlines.failed : deadlines.leased;
   }
 

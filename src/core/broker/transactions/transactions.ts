@@ -104,9 +104,7 @@ export class Transactions {
   }
 
   private copy(offset: number, isCommit: boolean): Copy {
-    const copy = this.copies.get(offset) ?? { isCommit, waiting: [] };
-    this.copies.set(offset, copy);
-    return copy;
+    return this.copies.getOrInsertComputed(offset, () => ({ isCommit, waiting: [] }));
   }
 
   private copyNext(): void {

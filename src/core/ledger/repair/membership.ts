@@ -111,8 +111,7 @@ export class Membership {
   isLost(bookie: BookieId): boolean {
     if (this.epoch === undefined || !this.isAbsent(bookie)) return false;
     // A bookie without a cookie is known only from the ledgers that name it.
-    const since = this.absentSince.get(bookie) ?? this.clock.monotonic();
-    this.absentSince.set(bookie, since);
+    const since = this.absentSince.getOrInsertComputed(bookie, () => this.clock.monotonic());
     return this.clock.monotonic() - since >= this.options.lostAfter;
   }
 

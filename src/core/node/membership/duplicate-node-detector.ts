@@ -22,8 +22,7 @@ export class DuplicateNodeDetector {
 
   heard(node: NodeId, directoryId: string): void {
     const now = this.clock.monotonic();
-    const heard = this.heardAt.get(node) ?? new Map<string, Micros>();
-    this.heardAt.set(node, heard);
+    const heard = this.heardAt.getOrInsertComputed(node, () => new Map<string, Micros>());
     for (const [one, at] of heard) if (now - at >= contactTimeout) heard.delete(one);
     heard.set(directoryId, now);
   }

@@ -105,9 +105,7 @@ export class SnapshotSender {
   }
 
   private verifierOf(snapshot: SnapshotFile): SnapshotVerifier {
-    const verifier = this.verifiers.get(snapshot) ?? new SnapshotVerifier(snapshot);
-    this.verifiers.set(snapshot, verifier);
-    return verifier;
+    return this.verifiers.getOrInsertComputed(snapshot, () => new SnapshotVerifier(snapshot));
   }
 
   /** Stops offering a snapshot that is corrupt or missing. The next request is served from another. */

@@ -164,15 +164,13 @@ export class Brokers {
   }
 
   private countsOf(topic: string): Promise<GroupCounts> {
-    const counts =
-      this.topicCounts.get(topic) ??
+    return this.topicCounts.getOrInsertComputed(topic, () =>
       this.fromAll<GroupCounts>(requests.getGroupCounts, { topic }).then((responses) =>
         responses.length < this.leaders.length
           ? { counts: [], isTruncated: true }
           : sumGroupCounts(responses),
-      );
-    this.topicCounts.set(topic, counts);
-    return counts;
+      ),
+    );
   }
 
   private about({ brokerName, topic, queueId }: Queue, code: number, fields: Fields) {

@@ -61,8 +61,6 @@ export class LedgerBookies {
       const availability = response.type === "list-entries" ? response.availability : undefined;
       return availability === undefined ? `unknown: ${response.status}` : decodeAvailability(availability);
     };
-    const listed = this.listed.get(bookie) ?? list();
-    this.listed.set(bookie, listed);
-    return listed;
+    return this.listed.getOrInsertComputed(bookie, () => list());
   }
 }

@@ -13,8 +13,7 @@ export class Pool<T extends { close(): Promise<void> }> {
   /** @param until the client is in use until this is aborted. */
   take(key: string, until: AbortSignal, create: () => T): T {
     until.throwIfAborted();
-    const slot = this.slots.get(key) ?? { value: create(), users: 0 };
-    this.slots.set(key, slot);
+    const slot = this.slots.getOrInsertComputed(key, () => ({ value: create(), users: 0 }));
     clearTimeout(slot.timer);
     slot.users += 1;
     const expire = (): void => {

@@ -95,9 +95,7 @@ export class Prober {
 
   ask(protocol: Protocol, address: string): Promise<Answer> {
     const key = `${protocol} ${canonical(address)}`;
-    const answer = this.answers.get(key) ?? this.askAgain(protocol, address);
-    this.answers.set(key, answer);
-    return answer;
+    return this.answers.getOrInsertComputed(key, () => this.askAgain(protocol, address));
   }
 
   async askAgain(protocol: Protocol, address: string): Promise<Answer> {

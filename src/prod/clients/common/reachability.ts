@@ -68,9 +68,7 @@ export class Reachability {
   }
 
   private of(address: Address): NodeContact {
-    const seen = this.seen.get(address) ?? { heardAt: -1, disconnectedAt: -1 };
-    this.seen.set(address, seen);
-    return seen;
+    return this.seen.getOrInsertComputed(address, () => ({ heardAt: -1, disconnectedAt: -1 }));
   }
 
   /** Records that an append has succeeded, which proves that a majority is running. */

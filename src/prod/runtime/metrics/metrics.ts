@@ -127,12 +127,7 @@ export class Metrics extends ProcessMetrics implements Trace {
   }
 
   countsOf(group: string): GroupCounts {
-    let counts = this.groups.get(group);
-    if (counts === undefined) {
-      counts = new GroupCounts();
-      this.groups.set(group, counts);
-    }
-    return counts;
+    return this.groups.getOrInsertComputed(group, () => new GroupCounts());
   }
 
   private defineGroupGauges(): void {

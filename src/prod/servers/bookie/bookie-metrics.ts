@@ -58,8 +58,7 @@ export class BookieMetrics extends ProcessMetrics {
   }
 
   refused(operation: string, status: Status): void {
-    const counts = this.refusals.get(operation) ?? new LabelledCounts();
-    this.refusals.set(operation, counts);
+    const counts = this.refusals.getOrInsertComputed(operation, () => new LabelledCounts());
     counts.add(status);
   }
 }

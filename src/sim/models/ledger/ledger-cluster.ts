@@ -160,11 +160,10 @@ export class LedgerCluster {
   assignNode(bookie: BookieId, node: NodeId, extraDirectories: readonly string[]): BookieFiles {
     const { world } = this;
     this.bookies.set(node, bookie);
-    const files =
-      this.files.get(bookie) ??
-      new BookieFiles(world, world.diskOf(node), this.watch(bookie), extraDirectories);
-    this.files.set(bookie, files);
-    return files;
+    return this.files.getOrInsertComputed(
+      bookie,
+      () => new BookieFiles(world, world.diskOf(node), this.watch(bookie), extraDirectories),
+    );
   }
 
   filesOf(bookie: BookieId): BookieFiles | undefined {

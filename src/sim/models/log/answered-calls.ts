@@ -55,8 +55,7 @@ export class AnsweredCalls {
     const members = this.settled.members(group);
     const leader = members.find(({ role }) => role === "leader");
     if (leader === undefined) return false;
-    const floor = this.floors.get(group) ?? leader.commitIndex;
-    this.floors.set(group, floor);
+    const floor = this.floors.getOrInsert(group, leader.commitIndex);
     return members.every(
       (member) =>
         (member.state === "member" || member.state === "wiped") &&

@@ -340,8 +340,7 @@ export class DiskCorruption implements DiskCorrupter {
     const node = disk.host.id as NodeId;
     const { misdirected } = this.siteOf(node);
     if (!misdirected.wouldOccur(write.n, this.world.settings["disk.misdirectedWrite"])) return;
-    const misdirectedWrites = this.misdirectedWrites.get(node) ?? [];
-    this.misdirectedWrites.set(node, misdirectedWrites);
+    const misdirectedWrites = this.misdirectedWrites.getOrInsertComputed(node, () => []);
     misdirectedWrites.push(write);
     if (misdirectedWrites.length > misdirectedMax) misdirectedWrites.shift();
   }

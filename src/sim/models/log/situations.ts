@@ -81,21 +81,16 @@ export class Situations implements TraceReader {
   }
 
   private of(member: Member): Seen {
-    let seen = this.seen.get(member);
-    if (seen === undefined) {
-      seen = {
-        ledTerms: new Set(),
-        leads: 0,
-        openNoOp: -1,
-        campaigning: false,
-        campaignTerm: 0,
-        intake: "open",
-        writes: false,
-        corruption: "none",
-      };
-      this.seen.set(member, seen);
-    }
-    return seen;
+    return this.seen.getOrInsertComputed(member, () => ({
+      ledTerms: new Set(),
+      leads: 0,
+      openNoOp: -1,
+      campaigning: false,
+      campaignTerm: 0,
+      intake: "open",
+      writes: false,
+      corruption: "none",
+    }));
   }
 
   onEvent(event: TraceEvent): void {

@@ -160,8 +160,7 @@ export class NamespaceModel {
   }
 
   private lockChanged(stream: string, path: string): void {
-    const locks = this.locks.get(stream) ?? new Map<string, string>();
-    this.locks.set(stream, locks);
+    const locks = this.locks.getOrInsertComputed(stream, () => new Map<string, string>());
     const holder = this.read(path);
     if (holder === undefined) locks.delete(path);
     else locks.set(path, holder);

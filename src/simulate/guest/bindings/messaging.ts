@@ -110,8 +110,7 @@ class Ports {
         port2 = open(this.#channel, false);
       },
       broadcastChannel: (name: string) => {
-        const channel = this.#broadcasts.get(name) ?? new Set();
-        this.#broadcasts.set(name, channel);
+        const channel = this.#broadcasts.getOrInsertComputed(name, () => new Set());
         return open(channel, true);
       },
       stopMessagePort: onEnd((end) => Object.assign(end, { isStarted: false })),

@@ -27,9 +27,7 @@ const volumes = new WeakMap<SimDirectory, Volume>();
 /** Prepares the disk if it is new or was wiped. */
 export function volumeOf(host: Host): Volume {
   const root = host.disk.tree.directory("/");
-  const volume = volumes.get(root) ?? prepare(host);
-  volumes.set(root, volume);
-  return volume;
+  return volumes.getOrInsertComputed(root, () => prepare(host));
 }
 
 function prepare(host: Host): Volume {

@@ -184,9 +184,7 @@ export class Loader {
   }
 
   #record(url: string): ModuleRecord {
-    const record = this.#records.get(url) ?? this.#createRecord(url);
-    this.#records.set(url, record);
-    return record;
+    return this.#records.getOrInsertComputed(url, () => this.#createRecord(url));
   }
 
   #createRecord(url: string): ModuleRecord {

@@ -29,10 +29,9 @@ const timeLike = /^"\d{4}-\d\d-\d\d[T ]\d\d:\d\d|^"?1\d{9}(\d{3})?(\.\d+)?"?$/;
 const cellCache = new WeakMap<Row, readonly Cell[]>();
 
 function cellsOf(row: Row): readonly Cell[] {
-  const cells =
-    cellCache.get(row) ?? Object.entries(row.cells).flatMap(([column, value]) => leavesOf(column, value, 0));
-  cellCache.set(row, cells);
-  return cells;
+  return cellCache.getOrInsertComputed(row, () =>
+    Object.entries(row.cells).flatMap(([column, value]) => leavesOf(column, value, 0)),
+  );
 }
 
 /** JSON in a text counts as JSON. The elements of an array share one path, so their order does not count. */
@@ -93,11 +92,10 @@ export class Masks {
           .map((cell) => cell.join("="))
           .sort()
           .join("\t")}`;
-        const entry = counted.get(text) ?? {
+        const entry = counted.getOrInsertComputed(text, () => ({
           row: { table: row.table, cells, expires: row.expires === true, text },
           count: 0,
-        };
-        counted.set(text, entry);
+        }));
         entry.count += change;
       }
     return [...counted.values()]
@@ -154,8 +152,11 @@ export class Masks {
         );
         for (const [path, value] of cellsOf(row)) {
           const column = `${table}.${path}`;
-          const entry = counts.get(`${column} ${value}`) ?? { column, table, byRun: group.map(() => 0) };
-          counts.set(`${column} ${value}`, entry);
+          const entry = counts.getOrInsertComputed(`${column} ${value}`, () => ({
+            column,
+            table,
+            byRun: group.map(() => 0),
+          }));
           increment(entry.byRun, run);
         }
       }

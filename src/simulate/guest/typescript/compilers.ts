@@ -115,8 +115,7 @@ function runTsc(manifest: string, compilation: Compilation): Emitted {
     ...tscFlags(version, compilation),
   ];
   const key = JSON.stringify([project?.configFile, command]);
-  const emitted = outputs.get(key) ?? new Map<string, Emitted>();
-  outputs.set(key, emitted);
+  const emitted = outputs.getOrInsertComputed(key, () => new Map<string, Emitted>());
   const known = emitted.get(file);
   if (known !== undefined) return known;
 

@@ -46,8 +46,7 @@ export class MemoryQueues {
 
   add(topic: string, queue: number, entry: QueueEntry): void {
     const key = queueKey(topic, queue);
-    const known = this.queues.get(key) ?? new ConsumeQueue();
-    this.queues.set(key, known);
+    const known = this.queues.getOrInsertComputed(key, () => new ConsumeQueue());
     known.add(entry);
   }
 

@@ -327,9 +327,7 @@ export class EntryLog {
   }
 
   private findingsOf(ledgerId: bigint): PartFindings {
-    const findings = this.findings.get(ledgerId) ?? new PartFindings();
-    this.findings.set(ledgerId, findings);
-    return findings;
+    return this.findings.getOrInsertComputed(ledgerId, () => new PartFindings());
   }
 
   private corruptionError(ledgerId: bigint, entryId: number): LogError {

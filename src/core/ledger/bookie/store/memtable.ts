@@ -14,11 +14,7 @@ export class Memtable {
 
   /** An entry that recovery rewrites replaces the earlier copy. */
   add(ledgerId: bigint, entryId: number, record: StoredRecord): void {
-    let records = this.ledgers.get(ledgerId);
-    if (records === undefined) {
-      records = new LedgerRecords();
-      this.ledgers.set(ledgerId, records);
-    }
+    const records = this.ledgers.getOrInsertComputed(ledgerId, () => new LedgerRecords());
     this.bytes -= records.bytes;
     records.set(entryId, record);
     this.bytes += records.bytes;

@@ -80,8 +80,7 @@ export class GrpcSends {
     const sequences = new Map<string | number, Prepared[]>();
     for (const [at, send] of prepared.entries()) {
       const key = send.message.systemProperties.messageGroup || at;
-      const sequence = sequences.get(key) ?? [];
-      sequences.set(key, sequence);
+      const sequence = sequences.getOrInsertComputed(key, () => []);
       sequence.push(send);
     }
     const results = new Map<Prepared, Sent>();

@@ -325,9 +325,7 @@ export class BrokerMonitor implements ServerModel {
   }
 
   private popsOf({ group, topic }: { readonly group: string; readonly topic: string }): PopModel {
-    const model = this.pops.get(`${group}/${topic}`) ?? new PopModel(this.context, group, topic);
-    this.pops.set(`${group}/${topic}`, model);
-    return model;
+    return this.pops.getOrInsertComputed(`${group}/${topic}`, () => new PopModel(this.context, group, topic));
   }
 
   /** The pops for which the broker itself settles a receipt. Those of any topic may have taken a retry. */

@@ -51,9 +51,12 @@ export class ClientFaults {
   }
 
   diskOf(node: string): DiskHistory {
-    const disk = this.disks.get(node) ?? { hadError: false, wasFull: false, isFull: false, isSmall: false };
-    this.disks.set(node, disk);
-    return disk;
+    return this.disks.getOrInsertComputed(node, () => ({
+      hadError: false,
+      wasFull: false,
+      isFull: false,
+      isSmall: false,
+    }));
   }
 
   /** Call at each start of a process. */

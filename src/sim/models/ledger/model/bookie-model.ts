@@ -74,9 +74,7 @@ export class BookieModel {
   }
 
   boundsOf(ledgerId: bigint): LedgerBounds {
-    const ledger = this.ledgers.get(ledgerId) ?? new LedgerBounds();
-    this.ledgers.set(ledgerId, ledger);
-    return ledger;
+    return this.ledgers.getOrInsertComputed(ledgerId, () => new LedgerBounds());
   }
 
   restarted(): void {
@@ -258,8 +256,7 @@ function admit(exchange: Exchange): void {
     ledger.addCount += 1;
     ledger.addedBytes += request.body.length;
     lac = Math.max(lac, headerOf(request.body).lac);
-    const versions = ledger.entries.get(request.entryId) ?? [];
-    ledger.entries.set(request.entryId, versions);
+    const versions = ledger.entries.getOrInsertComputed(request.entryId, () => []);
     const last = versions.at(-1);
     if (last === undefined || !sameBytes(last.body, request.body)) {
       exchange.version = { body: request.body.slice(), knownAt: never, isDurable: false };

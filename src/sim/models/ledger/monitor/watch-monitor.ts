@@ -42,13 +42,11 @@ export class WatchMonitor implements ClientRequestObserver {
 
   private interestIn(path: string): Interest {
     const ledgerId = this.client.workload.cluster.ledgerAt(path);
-    const interest = this.interests.get(ledgerId) ?? {
+    return this.interests.getOrInsertComputed(ledgerId, () => ({
       watches: new Set(),
       isMissing: false,
       reads: new CallTracker(this.client.ports.clock),
-    };
-    this.interests.set(ledgerId, interest);
-    return interest;
+    }));
   }
 
   sending({ bookie, request }: SentRequest): void {

@@ -50,8 +50,10 @@ export class ForceRules implements ClientRequestObserver {
     const watched = this.watched.get(request.ledgerId);
     if (watched === undefined || response === undefined) return;
     const connection = this.client.ledgers.bookies.connectionTo(bookie);
-    const unsynced = watched.unsynced.get(bookie) ?? new Map<number, number | undefined>();
-    watched.unsynced.set(bookie, unsynced);
+    const unsynced = watched.unsynced.getOrInsertComputed(
+      bookie,
+      () => new Map<number, number | undefined>(),
+    );
     const markSynced = (isSynced: (entryId: number) => boolean, proofs = watched.synced): void => {
       for (const entryId of [...unsynced.keys()].filter(isSynced)) {
         unsynced.delete(entryId);

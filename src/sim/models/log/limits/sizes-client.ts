@@ -99,8 +99,7 @@ export class SizesClient {
 
   private record(index: number, body: Uint8Array): void {
     const found = `${body.length} bytes with the checksum ${crc32c(body)}`;
-    const known = this.entries.get(index) ?? found;
-    this.entries.set(index, known);
+    const known = this.entries.getOrInsert(index, found);
     if (known !== found) this.fail(`entry ${index} was not delivered as appended`, `${known}, and ${found}.`);
   }
 

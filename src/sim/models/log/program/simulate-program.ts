@@ -165,8 +165,7 @@ class ProgramService<P extends Application> implements SimService {
 
   private propose(client: Client, example: P, body: Uint8Array, onDone: () => void): void {
     const key = body.join();
-    const proposals = this.proposals.get(key) ?? { acked: 0, uncertain: 0 };
-    this.proposals.set(key, proposals);
+    const proposals = this.proposals.getOrInsertComputed(key, () => ({ acked: 0, uncertain: 0 }));
     client.append([body], { timeout }, (error, { indexes, outcomes }) => {
       if (error === undefined) {
         proposals.acked += 1;

@@ -20,8 +20,7 @@ export class PaddedCounter implements Application {
 
   apply({ index }: Command): Uint8Array {
     this.count += 1;
-    const expected = this.counts.get(index) ?? this.count;
-    this.counts.set(index, expected);
+    const expected = this.counts.getOrInsert(index, this.count);
     if (this.count !== expected)
       this.diverged(`entry ${index} is command ${this.count} here, and ${expected} elsewhere`);
     return noOutcome;

@@ -237,11 +237,10 @@ class PostgresHost implements Database {
     if (probability === undefined || isSpared === true || !isFaulty) return false;
     const subject = `${caller}>${name}`;
     const key = `${fault}(${subject})`;
-    const entry = this.faultSites.get(key) ?? {
+    const entry = this.faultSites.getOrInsertComputed(key, () => ({
       site: world.decisions.site(fault, subject, name, world.random.stream(key)),
       count: 0,
-    };
-    this.faultSites.set(key, entry);
+    }));
     return entry.site.occurs(entry.count++, this.run.isInMix(fault) ? probability : 0);
   }
 

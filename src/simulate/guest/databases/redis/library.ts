@@ -59,8 +59,11 @@ export async function loadLibrary(
 ): Promise<Library> {
   const filename = realpathSync(join(directory, "dist/core.js"));
   const parameters = ["module", "require", "Buffer", "AbortController"];
-  const source = sources.get(filename) ?? { filename, parameters, body: readFileSync(filename, "utf8") };
-  sources.set(filename, source);
+  const source = sources.getOrInsertComputed(filename, () => ({
+    filename,
+    parameters,
+    body: readFileSync(filename, "utf8"),
+  }));
   const realm = claimRealm(hostIndex, { nowMs, random });
   const require = createRequire(filename);
   const module = { exports: {} as Core };

@@ -130,8 +130,7 @@ export class Engine {
 
   /** @returns a function pointer. Its result is 0, which is SQLITE_OK, if `call` returns nothing. */
   callback(signature: Signature, call: (...args: number[]) => unknown): Pointer {
-    const adapter = adapters.get(signature) ?? compileAdapter(signature);
-    adapters.set(signature, adapter);
+    const adapter = adapters.getOrInsertComputed(signature, () => compileAdapter(signature));
     const imported = signature.includes("j") ? (...args: unknown[]) => call(...args.map(Number)) : call;
     return this.#table.grow(1, new WebAssembly.Instance(adapter, { "": { "": imported } }).exports[""]);
   }

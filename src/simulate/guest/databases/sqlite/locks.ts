@@ -56,8 +56,10 @@ export class Locks<Holder> {
   }
 
   #state(holder: Holder): { level: number; slots: number; exclusiveSlots: number } {
-    const state = this.#held.get(holder) ?? { level: levels.none, slots: 0, exclusiveSlots: 0 };
-    this.#held.set(holder, state);
-    return state;
+    return this.#held.getOrInsertComputed(holder, () => ({
+      level: levels.none,
+      slots: 0,
+      exclusiveSlots: 0,
+    }));
   }
 }

@@ -30,9 +30,10 @@ function loadModule(plan: Plan, guest: Guest): object {
     findPackage(plan, name, (found) => found.localeCompare(version, "en", { numeric: true }) >= 0) ??
     guest.refuse("SQLite without its WebAssembly build");
   const { Module } = Reflect.get(globalThis, "WebAssembly");
-  const module = modules.get(directory) ?? new Module(readFileSync(join(directory, "dist/sqlite3.wasm")));
-  modules.set(directory, module);
-  return module;
+  return modules.getOrInsertComputed(
+    directory,
+    () => new Module(readFileSync(join(directory, "dist/sqlite3.wasm"))),
+  );
 }
 
 function describeResult({ firstRows, rowCount, changes }: StatementOutcome, sql: string): string {

@@ -159,8 +159,11 @@ export class PostgresStore implements Store<StoredRow> {
     const tables = new Map<string, { name: string; removed: string[]; added: string[] }>();
     for (const kind of ["removed", "added"] as const)
       for (const { relation, literal } of changes[kind]) {
-        const table = tables.get(relation) ?? { name: relation, removed: [], added: [] };
-        tables.set(relation, table);
+        const table = tables.getOrInsertComputed(relation, () => ({
+          name: relation,
+          removed: [],
+          added: [],
+        }));
         table[kind].push(literal);
       }
     if (tables.size > 0)

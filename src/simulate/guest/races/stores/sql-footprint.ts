@@ -22,9 +22,9 @@ export class SqlFootprints {
 
   of(sql: string): Footprint {
     if (this.cache.size >= cachedMax) this.cache.clear();
-    const footprint = this.cache.get(sql) ?? this.analyze(Array.from(tokenize(sql), ({ text }) => text));
-    this.cache.set(sql, footprint);
-    return footprint;
+    return this.cache.getOrInsertComputed(sql, () =>
+      this.analyze(Array.from(tokenize(sql), ({ text }) => text)),
+    );
   }
 
   private analyze(tokens: readonly string[]): Footprint {

@@ -52,8 +52,7 @@ export class NeedlessRefusal extends ClusterChecker {
       this.refusing.delete(member);
       return;
     }
-    const since = this.refusing.get(member) ?? at;
-    this.refusing.set(member, since);
+    const since = this.refusing.getOrInsert(member, at);
     if (at - since < refusesFor) return;
     this.failLiveness(
       `${member.node} rejects every append to ${group} as disk-full, but no member reports a full disk`,

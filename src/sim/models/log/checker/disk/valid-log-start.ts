@@ -46,9 +46,7 @@ export class ValidLogStart extends PropertyChecker {
   }
 
   private of(group: GroupId): Set<number> {
-    const written = this.written.get(group) ?? new Set<number>();
-    this.written.set(group, written);
-    return written;
+    return this.written.getOrInsertComputed(group, () => new Set<number>());
   }
 
   atEnd({ histories }: EndOfRun): void {

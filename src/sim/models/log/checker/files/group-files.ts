@@ -50,13 +50,12 @@ export class GroupFiles implements Checker {
   constructor(report: Report, model: ClusterModel, logs: ReadonlyMap<Member, DurableLog>) {
     this.model = model;
     for (const [member, log] of logs) {
-      const facts = this.groups.get(member.group) ?? {
+      const facts = this.groups.getOrInsertComputed(member.group, () => ({
         startIndex: -1,
         committedTerms: [],
         snapshots: new Set(),
         firstDirectories: new Map(),
-      };
-      this.groups.set(member.group, facts);
+      }));
       facts.firstDirectories.set(member.node, log);
       this.members.set(member, new MemberFiles(report, member, log, facts));
     }

@@ -52,9 +52,11 @@ export class RetainedEntries extends ClusterChecker {
   }
 
   private factsOf({ group }: Member): GroupFacts {
-    const facts = this.groups.get(group) ?? { startIndex: -1, lastCorruption: undefined, soundFrom: 0 };
-    this.groups.set(group, facts);
-    return facts;
+    return this.groups.getOrInsertComputed(group, () => ({
+      startIndex: -1,
+      lastCorruption: undefined,
+      soundFrom: 0,
+    }));
   }
 
   private onCrash(node: string, at: Micros): void {

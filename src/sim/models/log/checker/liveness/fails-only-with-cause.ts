@@ -53,9 +53,7 @@ export class FailsOnlyWithCause extends PropertyChecker {
   }
 
   private errorsOf(node: NodeId | ""): DiskErrors {
-    const errors = this.errors.get(node) ?? { ...noErrors };
-    this.errors.set(node, errors);
-    return errors;
+    return this.errors.getOrInsertComputed(node, () => ({ ...noErrors }));
   }
 
   private onFailed({ node, group, reason }: StandingEvent, at: Micros): void {

@@ -120,8 +120,7 @@ export class HandsOver extends ClusterChecker {
   private onPeer(event: PeerEvent, at: Micros): void {
     if (event.peer === "") return;
     const member = this.model.of(event);
-    const known = this.known.get(member) ?? new Map<NodeId, Micros>();
-    this.known.set(member, known);
+    const known = this.known.getOrInsertComputed(member, () => new Map<NodeId, Micros>());
     if (event.change === "connected") known.set(event.peer, at);
     else if (event.change === "incarnation-changed") known.delete(event.peer);
   }

@@ -4,12 +4,7 @@ import type { Member } from "../model/cluster-model.ts";
 import type { Vote } from "../model/voter-lists.ts";
 
 function innerMap<Outer, Key, Value>(maps: Map<Outer, Map<Key, Value>>, key: Outer): Map<Key, Value> {
-  let map = maps.get(key);
-  if (map === undefined) {
-    map = new Map();
-    maps.set(key, map);
-  }
-  return map;
+  return maps.getOrInsertComputed(key, () => new Map());
 }
 
 /**

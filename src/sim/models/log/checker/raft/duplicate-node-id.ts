@@ -65,11 +65,9 @@ export class DuplicateNodeId extends ClusterChecker {
   private note(event: PeerEvent, at: Micros): void {
     const member = this.model.of(event);
     if (this.resetAt.get(member) === at) return;
-    const peers = this.heard.get(member) ?? new Map<NodeId | "", Heard>();
-    this.heard.set(member, peers);
+    const peers = this.heard.getOrInsertComputed(member, () => new Map<NodeId | "", Heard>());
     const never = Number.NEGATIVE_INFINITY;
-    const heard = peers.get(event.peer) ?? { voter: never, other: never };
-    peers.set(event.peer, heard);
+    const heard = peers.getOrInsertComputed(event.peer, () => ({ voter: never, other: never }));
     if (event.change === "connected") heard.voter = at;
     else if (event.change === "incarnation-changed") heard.other = at;
   }

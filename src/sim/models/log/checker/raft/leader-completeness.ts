@@ -45,8 +45,7 @@ export class LeaderCompleteness extends ClusterChecker {
   }
 
   private note(event: CommitEvent, entryTerm: number): Decided {
-    const all = this.decided.get(event.group) ?? [];
-    this.decided.set(event.group, all);
+    const all = this.decided.getOrInsertComputed(event.group, () => []);
     let at = all.length - 1;
     while (at >= 0 && (all[at] as Decided).inTerm > event.term) at -= 1;
     const known = all[at];

@@ -14,8 +14,7 @@ export class LogStarts implements Checker {
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (event.kind !== "start" || event.first <= this.firstAt(event.group, at)) return;
-    const moves = this.moves.get(event.group) ?? [];
-    this.moves.set(event.group, moves);
+    const moves = this.moves.getOrInsertComputed(event.group, () => []);
     moves.push({ at, first: event.first });
   }
 

@@ -102,15 +102,13 @@ export class KeepsReplicating implements MessageRule {
   private followerOf(node: string): Follower {
     if (this.term !== this.member.term) this.followers.clear();
     this.term = this.member.term;
-    const follower = this.followers.get(node) ?? {
+    return this.followers.getOrInsertComputed(node, () => ({
       reachedIndex: -1,
       reportedIndex: -1,
       respondedAt: this.now(),
       waited: 0,
       failedReadCount: 0,
-    };
-    this.followers.set(node, follower);
-    return follower;
+    }));
   }
 
   private resetWait(node: string): void {

@@ -23,8 +23,11 @@ export class Copies {
   onSent({ link, service }: Pick<SimConnection, "link" | "service">, frame: Uint8Array): void {
     for (const mark of marksIn(frame)) {
       const name = `${link.to.id} over ${service}`;
-      const received = this.receivers.get(name) ?? { distinct: new Set(), distinctBytes: 0, bytes: 0 };
-      this.receivers.set(name, received);
+      const received = this.receivers.getOrInsertComputed(name, () => ({
+        distinct: new Set(),
+        distinctBytes: 0,
+        bytes: 0,
+      }));
       const key = mark.sequence * 1_000 + mark.client;
       const bytes = this.bytesOf(mark);
       received.bytes += bytes;

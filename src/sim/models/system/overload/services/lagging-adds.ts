@@ -21,8 +21,7 @@ export class LaggingAdds {
     observe(bookies, "sendRequest", (call, _bookie, request, _timeout, onResponse) => {
       if (request.type !== "add") return;
       const key = `${request.ledgerId}:${request.entryId}`;
-      const adds = this.entries.get(key) ?? { unanswered: 0, stored: 0 };
-      this.entries.set(key, adds);
+      const adds = this.entries.getOrInsertComputed(key, () => ({ unanswered: 0, stored: 0 }));
       adds.unanswered += 1;
       call.before(onResponse, (response) => {
         adds.unanswered -= 1;

@@ -109,10 +109,9 @@ export class Cluster {
 }
 
 function majorVersion(bin: string): number {
-  const version =
-    versions.get(bin) ??
-    Number(/\d+/.exec(execFileSync(path.join(bin, "postgres"), ["--version"]).toString()));
-  versions.set(bin, version);
+  const version = versions.getOrInsertComputed(bin, () =>
+    Number(/\d+/.exec(execFileSync(path.join(bin, "postgres"), ["--version"]).toString())),
+  );
   if (version >= versionMin) return version;
   throw new Error(
     `${bin} holds PostgreSQL ${version}. Install ${versionMin} or later, and name its directory in QUORUMLOG_POSTGRES_BIN.`,
