@@ -9,7 +9,7 @@ describe("docs/SIMULATOR.md", () => {
 
   // `--settings` describes the others; see test/cli/sim.
   it("has a row for every setting of the machines, with its default and its meaning", () => {
-    for (const name of knobPaths.filter((name) => /^(network|disk|clock|process)\./.test(name))) {
+    for (const name of knobPaths.filter((name) => /^(network|disk|clock|process|client)\./.test(name))) {
       expect(document).to.contain(
         `| \`${name}\` | ${formatKnob(name, knobs[name].calm)} | ${knobs[name].about} |`,
       );

@@ -13,7 +13,7 @@ import {
   type Scenario,
 } from "../../sim/engine/scenario.ts";
 import { faultNames } from "../../sim/faults/catalogue.ts";
-import { regimeNames } from "../../sim/faults/regimes.ts";
+import { allRegimeNames } from "../../sim/faults/regimes.ts";
 import { knobPaths } from "../../sim/faults/settings.ts";
 import { prodScenarios } from "./prod-scenarios.ts";
 
@@ -160,7 +160,7 @@ function flawOf(value: unknown): string | undefined {
     unknownIn(
       "regimes",
       Object.fromEntries([scenario.regimes ?? []].flat().map((name) => [name, true])),
-      regimeNames,
+      allRegimeNames,
     ) ??
     unknownIn("disturbances", disturbances ?? {}, faultNames)
   );

@@ -25,6 +25,8 @@ const sentences: { readonly [fault: string]: (place: FaultSite) => string } = {
   "postgres.resetAfterCommit": ({ from, to }) =>
     `${to} commits, and the connection from ${from} breaks before the response`,
   "postgres.tooManyConnections": ({ from, to }) => `${to} has no free connection for ${from}`,
+  "client-pause": ({ node, lasts }) => `${node} is paused for ${lasts} before it handles a message`,
+  "blocking-handler": ({ node, lasts }) => `a callback blocks ${node} for ${lasts}`,
   "slow-disk-operation": ({ node, lasts }) => `${node}'s disk takes ${lasts} longer than usual`,
   "stalled-disk": ({ node, lasts }) => `${node}'s disk stalls for ${lasts}`,
   "io-error": ({ node }) => `a disk operation fails on ${node}`,

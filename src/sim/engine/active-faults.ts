@@ -143,6 +143,9 @@ export class ActiveFaults implements Checker {
       case "lull":
         this.idleUntil = Math.max(this.idleUntil, Number(detail.replace("until ", "")));
         return;
+      case "client-pause":
+      case "blocking-handler":
+        return this.extendUntil(node, at + Number(detail.split(" ")[1]) + redialAfterReset);
       case "stalled-disk":
         return this.extendUntil(node, at + second);
       case duplicateProcessFaults.begins:

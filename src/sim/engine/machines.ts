@@ -100,10 +100,16 @@ export class Machines {
     return this.of(node).disk;
   }
 
+  /** Subjects a machine to the settings `client.*`. */
+  makeClient(node: NodeId): void {
+    this.world.makeClient(this.of(node).process);
+  }
+
   /** Creates a client process, which runs until the end of the simulation. */
   client(): ClientHost {
     const client = this.clients++;
     const process = this.world.process(`c${client}`);
+    this.world.makeClient(process);
     this.world.begin(process);
     return {
       client,

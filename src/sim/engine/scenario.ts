@@ -84,7 +84,7 @@ export interface Scenario {
   readonly groups?: number | readonly number[];
   /** Machines of each of the service's kinds: a number, or a list that the seed picks from. */
   readonly roles?: { readonly [kind: string]: number | readonly number[] };
-  /** The kinds whose machines are clients. The setting `load.clients` limits their number. */
+  /** The kinds whose machines are clients. The settings `client.*` apply to them, and `load.clients` limits their number. */
   readonly clientRoles?: readonly string[];
   /** A crash waits for a few turns of its process. Set this limit if processes may be idle for long. */
   readonly crashWithin?: Micros;

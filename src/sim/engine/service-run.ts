@@ -106,6 +106,8 @@ export class ServiceRun implements RunningService {
       world,
       clients,
       hasLargeState: world.settings["load.largeState"] > 0,
+      hasFreshClients: world.settings["load.freshClients"] > 0,
+      hasLargePayloads: world.settings["load.largePayloads"] > 0,
       isIdle: () => !this.isFinished && (this.isQuiet || world.scheduler.now < faults.idleUntil),
       undisturbedSince: (processes) => faults.faultFreeSince(processes),
     };
@@ -122,6 +124,7 @@ export class ServiceRun implements RunningService {
           peers.map(({ node }) => node),
         );
       this.addKind(cluster, role, peers);
+      if (scenario.clientRoles?.includes(kind)) for (const { node } of peers) cluster.makeClient(node);
     }
     for (const checker of this.service?.checkers ?? []) world.trace.add(checker);
     const { service } = this;

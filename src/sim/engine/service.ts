@@ -91,6 +91,10 @@ export interface ServiceWorld extends WorkloadWorld {
   readonly clients: number;
   /** Whether clients should build up more state than usual. */
   readonly hasLargeState: boolean;
+  /** Whether applications should often create a new client, and make a burst of calls before it has connected. */
+  readonly hasFreshClients: boolean;
+  /** Whether some payloads should be as large as the service allows. */
+  readonly hasLargePayloads: boolean;
   /** Whether clients should start no operation now. Servers must finish their work without further requests. */
   isIdle(): boolean;
   /**

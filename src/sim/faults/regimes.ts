@@ -1,4 +1,4 @@
-import { kibibyte, type Micros, millisecond } from "../../core/base/units.ts";
+import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { SeededRandom } from "../world/random.ts";
 import type { FaultRanges } from "./settings.ts";
 
@@ -12,8 +12,20 @@ export const regimeNames = [
   "unequal-limits",
 ] as const;
 
+/** The conditions of an application's own machine and code. */
+export const clientRegimeNames = [
+  "thin-client-links",
+  "slow-lookups",
+  "paused-clients",
+  "blocking-handlers",
+  "fresh-clients",
+  "large-payloads",
+] as const;
+
+export const allRegimeNames: readonly Regime[] = [...regimeNames, ...clientRegimeNames];
+
 /** A condition that lasts for a whole run. It consists of settings, so it can be overridden and shrunk. */
-export type Regime = (typeof regimeNames)[number];
+export type Regime = (typeof regimeNames)[number] | (typeof clientRegimeNames)[number];
 
 const regimes: Readonly<Record<Regime, (duration: Micros) => FaultRanges>> = {
   // An election needs two syncs in a row within its timeout.
@@ -35,10 +47,22 @@ const regimes: Readonly<Record<Regime, (duration: Micros) => FaultRanges>> = {
   "single-client": () => ({ "load.clients": 1 }),
   "large-state": () => ({ "load.largeState": 1, "load.entryBytesMax": [2 * kibibyte, 4 * kibibyte] }),
   "unequal-limits": () => ({ "process.limitsSpread": 3 }),
+  // From 1 to 10 Mbit/s.
+  "thin-client-links": () => ({ "client.bytesPerSecond": [125_000, 1_250_000] }),
+  "slow-lookups": () => ({ "client.lookupMax": [500 * millisecond, 5 * second] }),
+  "paused-clients": () => ({ "client.pause": [0.002, 0.02], "client.pauseMax": [second, 6 * second] }),
+  "blocking-handlers": () => ({
+    "client.block": [0.2, 1],
+    "client.blockMax": [20 * millisecond, 400 * millisecond],
+  }),
+  "fresh-clients": () => ({ "load.freshClients": 1 }),
+  "large-payloads": () => ({ "load.largePayloads": 1 }),
 };
 
 /** With all regimes allowed, about half of the runs have none, and one in seven has several. */
 const regimeOneIn = 10;
+/** Most faults of clients need two conditions at once, such as large payloads on a thin link. */
+const clientRegimeOneIn = 3;
 
 /** Picks the regimes of a run. @returns their settings. */
 export function drawRegimes(
@@ -46,8 +70,9 @@ export function drawRegimes(
   random: SeededRandom,
 ): FaultRanges {
   const stream = random.stream(`regimes(${scenario.name})`);
-  const picked = (scenario.regimes ?? []).filter(
-    (name) => stream.draw(regimeNames.indexOf(name)) % regimeOneIn === 0,
-  );
+  const picked = (scenario.regimes ?? []).filter((name) => {
+    const number = allRegimeNames.indexOf(name);
+    return stream.draw(number) % (number < regimeNames.length ? regimeOneIn : clientRegimeOneIn) === 0;
+  });
   return Object.assign({}, ...picked.map((name) => regimes[name](scenario.duration)));
 }

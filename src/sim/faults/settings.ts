@@ -23,6 +23,8 @@ export type KnobPath =
   | "load.largeState"
   | "process.limitsSpread"
   | "process.pageSizeMax"
+  | "load.freshClients"
+  | "load.largePayloads"
   | NemesisKnob;
 
 /** The mean interval between two injections of a fault, or its opportunities per injection. 0 disables it. */
@@ -201,6 +203,27 @@ export const knobs: { readonly [path in KnobPath]: Knob } = {
   "disk.bytesPerSecond": rate("write bandwidth of a disk, except for preallocation"),
   "process.frameTime": time(0, "CPU time that a process needs to send or receive a frame"),
   "process.bytesPerSecond": rate("bytes that a process can send or receive in a second of CPU time"),
+  "client.bytesPerSecond": rate("bandwidth of a client's host in each direction, shared by its connections"),
+  "client.lookupMax": time(
+    0,
+    "a client resolves a name for between half of this and all of it, before each dial",
+  ),
+  "client.pause": probability("a client is paused between the arrival of a frame and its handling"),
+  "client.pauseMax": time(3 * second, "longest such pause"),
+  "client.block": probability("a callback of the application blocks the client's event loop"),
+  "client.blockMax": time(200 * millisecond, "longest such callback"),
+  "load.freshClients": {
+    unit: "count",
+    calm: 0,
+    max: 1,
+    about: "1: applications often create a new client for a burst of calls",
+  },
+  "load.largePayloads": {
+    unit: "count",
+    calm: 0,
+    max: 1,
+    about: "1: some payloads are as large as the service allows",
+  },
   // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,
 };

@@ -66,8 +66,12 @@ export class SimClock implements Clock, EventTarget {
     this.wallOffset = start.wall - start.monotonic;
   }
 
+  private get now(): Micros {
+    return Math.max(this.scheduler.now, this.host.blockedUntil);
+  }
+
   monotonic(): Micros {
-    const elapsed = this.scheduler.now - this.anchor;
+    const elapsed = this.now - this.anchor;
     return this.base + (this.rate === parts ? elapsed : Math.floor((elapsed * this.rate) / parts));
   }
 
@@ -106,7 +110,7 @@ export class SimClock implements Clock, EventTarget {
   /** Changes the clock's rate from now on. */
   setDrift(driftPpm: number): void {
     this.base = this.monotonic();
-    this.anchor = this.scheduler.now;
+    this.anchor = this.now;
     this.rate = parts + driftPpm;
     // The earliest timer is the same, but its due time has changed.
     this.armedFor = Number.NaN;

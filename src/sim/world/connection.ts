@@ -272,7 +272,7 @@ export class SimConnection implements Connection, EventTarget, Flow {
       case eventKinds.frame:
       case eventKinds.duplicate:
         if (this.datagram) this.arriveDatagram(event.subject as Uint8Array, event.kind === eventKinds.frame);
-        else this.arriveStream();
+        else if (this.ended || this.host.conditions?.pausesBefore(event) !== true) this.arriveStream();
         return;
       case eventKinds.opened:
         this.opened();
@@ -335,10 +335,10 @@ export class SimConnection implements Connection, EventTarget, Flow {
   }
 
   private enqueue(frame: Uint8Array): void {
-    const { settings, hostLinks, unmetered } = this.world;
+    const { scheduler, hostLinks, unmetered } = this.world;
     const { from, to } = this.link;
-    const isLimited =
-      settings["network.hostBytesPerSecond"] > 0 && from !== to && !unmetered.has(this.service);
+    if (from.blockedUntil > scheduler.now) this.link.clog(from.blockedUntil, this.service);
+    const isLimited = hostLinks.limits(this.link) && from !== to && !unmetered.has(this.service);
     if (isLimited || hostLinks.isQueued(this)) hostLinks.add(this, frame.length, () => this.transmit(frame));
     else this.transmit(frame);
   }

@@ -44,6 +44,15 @@ export class Cpu {
     this.busyUntil = Math.max(this.busyUntil, this.scheduler.now) + span;
   }
 
+  /** Stops the process in the middle of a connection's turn, which continues with this event. */
+  interrupt(event: SimEvent, span: Micros): void {
+    this.spend(span);
+    this.inputs.set(event.target, [event, ...(this.inputs.get(event.target) ?? [])]);
+    if (this.round[0] !== event.target) this.round.unshift(event.target);
+    this.turnStartedAt = this.busyUntil;
+    if (!this.isWakeScheduled) this.scheduleWake();
+  }
+
   /** @returns whether the event must wait. It is then scheduled again when its turn has come. */
   defers(event: SimEvent): boolean {
     if (event === this.released) {

@@ -1,6 +1,7 @@
 import { type Micros, second } from "../../core/base/units.ts";
 import { type HeapHandle, noHandle } from "./event-heap.ts";
 import type { Link } from "./link.ts";
+import type { SimProcess } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { WorldSettings } from "./settings.ts";
 
@@ -10,6 +11,9 @@ export interface Flow {
   /** Whether its queued frames are discarded. */
   readonly isBroken: boolean;
 }
+
+/** Finite, because a limit may be lifted while frames are queued. */
+const unlimited = Number.MAX_SAFE_INTEGER;
 
 interface Transfer {
   remainingBytes: number;
@@ -23,7 +27,8 @@ interface Backlog {
 }
 
 /**
- * The links of all hosts, each with `network.hostBytesPerSecond` in either direction. The connections that have data
+ * The links of all hosts, each with `network.hostBytesPerSecond` in either direction, or for a client
+ * `client.bytesPerSecond`. The connections that have data
  * share a link equally, so a heartbeat never waits behind another connection's backlog. A frame passes the links of
  * both hosts at the same time, at the smaller of its two shares.
  */
@@ -38,6 +43,18 @@ export class HostLinks {
   constructor(scheduler: Scheduler, settings: WorldSettings) {
     this.scheduler = scheduler;
     this.settings = settings;
+  }
+
+  /** Whether one of the two hosts has a limit. */
+  limits({ from, to }: Link): boolean {
+    return Math.min(this.bandwidthOf(from), this.bandwidthOf(to)) < unlimited;
+  }
+
+  private bandwidthOf({ conditions }: SimProcess): number {
+    const { settings } = this;
+    return (
+      (conditions && settings["client.bytesPerSecond"]) || settings["network.hostBytesPerSecond"] || unlimited
+    );
   }
 
   /** Whether earlier frames of the flow are still queued. */
@@ -83,12 +100,12 @@ export class HostLinks {
       outbound[link.from.index] = (outbound[link.from.index] ?? 0) + 1;
       inbound[link.to.index] = (inbound[link.to.index] ?? 0) + 1;
     }
-    // The limit may be lifted while frames are queued.
-    const bytesPerSecond = this.settings["network.hostBytesPerSecond"] || Number.MAX_SAFE_INTEGER;
     let wait = Number.POSITIVE_INFINITY;
     for (const [{ link }, backlog] of backlogs) {
-      const flows = Math.max(outbound[link.from.index] ?? 1, inbound[link.to.index] ?? 1);
-      backlog.bytesPerMicro = bytesPerSecond / second / flows;
+      backlog.bytesPerMicro = Math.min(
+        this.bandwidthOf(link.from) / second / (outbound[link.from.index] ?? 1),
+        this.bandwidthOf(link.to) / second / (inbound[link.to.index] ?? 1),
+      );
       wait = Math.min(wait, (backlog.transfers[0] as Transfer).remainingBytes / backlog.bytesPerMicro);
     }
     scheduler.cancel(this.nextCompletion);

@@ -264,7 +264,8 @@ export class NetworkWorld implements EventTarget {
     end.events = events;
     end.dialled = dialled;
     taker?.ends.push(end);
-    const arrives = Math.max(scheduler.now, out.clogUntil) + out.controlLatency(settings);
+    const resolvedAt = Math.max(scheduler.now, host.blockedUntil) + (host.conditions?.lookupTime() ?? 0);
+    const arrives = Math.max(resolvedAt, out.clogUntil) + out.controlLatency(settings);
     if (machine === undefined) {
       end.endLater(arrives, "refused");
       return end;

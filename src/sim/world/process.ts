@@ -1,4 +1,5 @@
 import type { Micros } from "../../core/base/units.ts";
+import type { ClientConditions } from "./client-conditions.ts";
 import type { SimClock } from "./clock.ts";
 import type { Cpu } from "./cpu.ts";
 import type { SimEvent } from "./scheduler.ts";
@@ -42,6 +43,10 @@ export class SimProcess {
   requestFault: (RequestFault & { struck(to: string): void }) | undefined;
   /** Set once its work has cost CPU time. */
   cpu: Cpu | undefined;
+  /** Set for the process of an application, and not for that of a server. */
+  conditions: ClientConditions | undefined;
+  /** Ahead of the simulated time only while a handler blocks its event loop. */
+  blockedUntil: Micros = 0;
   /** The clock of its latest start. */
   clock: SimClock | undefined;
   /** Set while a fault watches the steps of processes. */

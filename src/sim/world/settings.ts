@@ -47,7 +47,13 @@ export type WorldKnob =
   | "network.hostBytesPerSecond"
   | "disk.bytesPerSecond"
   | "process.frameTime"
-  | "process.bytesPerSecond";
+  | "process.bytesPerSecond"
+  | "client.bytesPerSecond"
+  | "client.lookupMax"
+  | "client.pause"
+  | "client.pauseMax"
+  | "client.block"
+  | "client.blockMax";
 
 /** Probabilities lie in [0, 1], times are microseconds. */
 export type WorldSettings = { [path in WorldKnob]: number };

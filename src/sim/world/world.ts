@@ -1,5 +1,6 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { Random } from "../../core/io/random.ts";
+import { ClientConditions } from "./client-conditions.ts";
 import { SimClock } from "./clock.ts";
 import { Contents } from "./contents.ts";
 import { type Decision, Decisions } from "./decisions.ts";
@@ -76,6 +77,11 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     this.trace.name(id, process.index);
     this.steps.add(process);
     return process;
+  }
+
+  /** Subjects a process to the settings `client.*`. */
+  makeClient(process: SimProcess): void {
+    process.conditions = new ClientConditions(process, this);
   }
 
   /** Marks a process that is down as started. */

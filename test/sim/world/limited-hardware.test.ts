@@ -37,7 +37,7 @@ function hosts(settings: Partial<FaultSettings>) {
     world.scheduler.run(100 * second);
     return received;
   };
-  return { world, processes, connect, run };
+  return { world, processes, connect, run, received };
 }
 
 const frame = (bytes: number): Uint8Array => new Uint8Array(bytes);
@@ -156,5 +156,52 @@ describe("the bandwidth of a disk", () => {
       );
     world.scheduler.run(10 * second);
     expect(completedAt).to.eql({ zeros: 0, first: second, last: 2 * second });
+  });
+});
+
+describe("the conditions of a client", () => {
+  /** Host 0 is the client. */
+  function client(settings: Partial<FaultSettings>) {
+    const all = hosts(settings);
+    const [process] = all.processes;
+    all.world.makeClient(process);
+    return { ...all, process, clock: all.world.clock(process) };
+  }
+
+  it("limit its link, which its connections share, and no link between servers", () => {
+    const { connect, run } = client({ "client.bytesPerSecond": 1_000 });
+    for (const connection of [connect(1, 2), connect(0, 1), connect(0, 2)]) connection.send(frame(1_000));
+    expect(run().map(({ at }) => at)).to.eql([0, 2 * second, 2 * second]);
+  });
+
+  it("delay each of its dials", () => {
+    const { connect, run } = client({ "client.lookupMax": 4 * second });
+    for (const connection of [connect(1, 2), connect(0, 1)]) connection.send(frame(1));
+    const [ofServer, ofClient] = run();
+    expect(ofServer.at).to.equal(0);
+    expect(ofClient.at).to.be.within(2 * second, 4 * second);
+  });
+
+  it("pause it after a frame has arrived, and keep its frames in order and ahead of its timers", () => {
+    const { world, connect, run, clock, received } = client({ "client.pause": 1 });
+    const connection = connect(1, 0);
+    for (const bytes of [1, 2]) connection.send(frame(bytes));
+    world.scheduler.run(0);
+    world.settings["client.pause"] = 0;
+    clock.at(clock.monotonic() + 1, () => received.push({ bytes: "timer" }));
+    expect(run().map(({ bytes }) => bytes)).to.eql([1, 2, "timer"]);
+    expect(received[0].at).to.be.above(1);
+  });
+
+  it("let a handler advance its clock, and hold back what it sends afterwards", () => {
+    const { connect, run, clock, process } = client({ "client.block": 1 });
+    const connection = connect(0, 1);
+    const start = clock.monotonic();
+    connection.send(frame(1));
+    process.conditions.runHandler();
+    const blocked = clock.monotonic() - start;
+    connection.send(frame(2));
+    expect(blocked).to.be.above(0);
+    expect(run().map(({ at }) => at)).to.eql([0, blocked]);
   });
 });
