@@ -107,6 +107,7 @@ export type ClientEvent =
       /** The authenticated identity of the other end, if any. */
       readonly node?: NodeId;
     }
+  | { readonly type: "progress"; readonly now: Micros; readonly connection: number }
   | {
       readonly type: "frame";
       readonly now: Micros;

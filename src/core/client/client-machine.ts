@@ -120,6 +120,9 @@ export class ClientMachine {
       case "opened":
         this.router.linkOn(event.connection)?.opened(turn, event.node);
         return;
+      case "progress":
+        this.router.linkOn(event.connection)?.resolving(turn.now);
+        return;
       case "frame":
         this.frame(event.connection, event.response, turn);
         return;

@@ -124,6 +124,7 @@ export class Client {
     this.sockets = new Sockets(ports, {
       opened: (connection, node) =>
         this.stepFromPort({ type: "opened", now: now(), connection, ...(node && { node }) }),
+      progress: (connection) => this.stepFromPort({ type: "progress", now: now(), connection }),
       frame: (connection, response) => this.stepFromPort({ type: "frame", now: now(), connection, response }),
       closed: (connection, reason) => this.stepFromPort({ type: "closed", now: now(), connection, reason }),
     });

@@ -150,6 +150,8 @@ export class NodeLink {
    */
   private timeoutDoublings = 0;
   private connectBy: Micros = 0;
+  /** What `connectBy` would be without a slow lookup. */
+  private expectedBy: Micros = 0;
   /** Consecutive handshakes that timed out. */
   private handshakeTimeouts = 0;
 
@@ -167,10 +169,24 @@ export class NodeLink {
     this.state = "connecting";
     this.shared.connection += 1;
     this.connection = this.shared.connection;
-    // Over a long distance or TLS, the four round trips to a handshake may exceed a timeout that is tuned to
-    // detect dead nodes.
-    this.connectBy = turn.now + this.config.connectTimeout * (this.handshakeTimeouts > 0 ? 2 : 1);
+    this.connectBy = turn.now + this.connectTimeout;
+    this.expectedBy = this.connectBy;
     turn.out.push({ type: "connect", connection: this.connection, address: this.peer.address });
+  }
+
+  /** Over a long distance or TLS, the four round trips to a handshake may exceed a timeout that is tuned to detect dead nodes. */
+  private get connectTimeout(): Micros {
+    return this.config.connectTimeout * (this.handshakeTimeouts > 0 ? 2 : 1);
+  }
+
+  /** The node's name is still being resolved, which does not count against the node. */
+  resolving(now: Micros): void {
+    this.connectBy = now + this.connectTimeout;
+  }
+
+  /** Whether a slow lookup has delayed the handshake. Calls then try other nodes while it continues. */
+  isDelayed(now: Micros): boolean {
+    return this.state === "connecting" && now > this.expectedBy;
   }
 
   /** @param node the authenticated identity of the other end. Its hello must match. */

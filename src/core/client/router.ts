@@ -214,5 +214,5 @@ export class Router {
 }
 
 function usable(link: NodeLink, now: Micros): boolean {
-  return link.state !== "down" || now >= link.retryAt;
+  return link.state === "down" ? now >= link.retryAt : !link.isDelayed(now);
 }

@@ -20,6 +20,7 @@ export interface SocketPorts {
 
 export interface SocketEvents {
   opened(connection: number, node: NodeId | undefined): void;
+  progress(connection: number): void;
   frame(connection: number, response: ClientResponse): void;
   closed(connection: number, reason: CloseReason): void;
 }
@@ -41,6 +42,7 @@ export class Sockets {
   connect(number: number, address: Address): void {
     const connection = this.ports.network.connect(address, "client", {
       opened: () => this.events.opened(number, this.ports.provenAt?.(address)),
+      progress: () => this.events.progress(number),
       frame: (frame) => this.frame(number, frame),
       drained: () => this.sendBacklog(number),
       closed: (reason) => {

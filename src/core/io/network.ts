@@ -1,3 +1,5 @@
+import { type Micros, millisecond } from "../base/units.ts";
+
 /** Where a node listens, as `host:port`. */
 export type Address = string;
 
@@ -30,10 +32,18 @@ export interface Connection {
   close(): void;
 }
 
+/** A lookup that is quicker than this is not reported as `progress`. */
+export const lookupReportInterval: Micros = 200 * millisecond;
+
 /** Connection events. Each is delivered in a separate turn, never synchronously from a call into the port. */
 export interface ConnectionEvents {
   /** The outbound connection is established. Not called on the accepting side. */
   opened(): void;
+  /**
+   * An outbound connection is not silent, although it has no other event, so timeouts start again. It is called every
+   * `lookupReportInterval` while its name is being resolved, and at the end of such a lookup.
+   */
+  progress?(): void;
   /**
    * A complete frame. On a stream, frames arrive in order and exactly once, or the connection breaks. On a
    * datagram link (control and bulk), frames may be lost, duplicated or reordered. The receiver owns the

@@ -47,6 +47,8 @@ export interface BytePipe {
 export interface PipeEvents {
   /** The outbound connection is established. */
   opened(): void;
+  /** See `ConnectionEvents`. */
+  progress?(): void;
   /** @param chunk is owned by the receiver. */
   receive(chunk: Uint8Array): void;
   /** The pipe accepts writes again. */
@@ -243,6 +245,13 @@ export class WireStream implements OutboundWire, PipeEvents {
     if (this.finished) return;
     this.reader.feed(chunk);
     this.deliver();
+    if (this.outbound !== undefined && this.isWaiting) this.progress();
+  }
+
+  progress(): void {
+    if (this.finished) return;
+    this.pipe.turn();
+    this.outbound?.progress?.();
   }
 
   writable(): void {

@@ -1,13 +1,14 @@
 import { LogError } from "../../core/base/errors.ts";
 import { type Micros, second } from "../../core/base/units.ts";
-import type {
-  Address,
-  CloseReason,
-  Connection,
-  ConnectionEvents,
-  Listener,
-  Network,
-  Service,
+import {
+  type Address,
+  type CloseReason,
+  type Connection,
+  type ConnectionEvents,
+  type Listener,
+  lookupReportInterval,
+  type Network,
+  type Service,
 } from "../../core/io/network.ts";
 import { BytePool } from "./byte-pool.ts";
 import { SimConnection } from "./connection.ts";
@@ -264,7 +265,9 @@ export class NetworkWorld implements EventTarget {
     end.events = events;
     end.dialled = dialled;
     taker?.ends.push(end);
-    const resolvedAt = Math.max(scheduler.now, host.blockedUntil) + (host.conditions?.lookupTime() ?? 0);
+    const lookupTime = host.conditions?.lookupTime() ?? 0;
+    const resolvedAt = Math.max(scheduler.now, host.blockedUntil) + lookupTime;
+    if (lookupTime >= lookupReportInterval) this.reportLookup(end, resolvedAt);
     const arrives = Math.max(resolvedAt, out.clogUntil) + out.controlLatency(settings);
     if (machine === undefined) {
       end.endLater(arrives, "refused");
@@ -284,6 +287,16 @@ export class NetworkWorld implements EventTarget {
       subject: { end, address },
     });
     return end;
+  }
+
+  private reportLookup(end: SimConnection, resolvedAt: Micros): void {
+    const { scheduler } = this;
+    const report = callEvent(eventKinds.soon, turnInput, end.host, 0, () => {
+      if (end.ended) return;
+      if (scheduler.now < resolvedAt) this.reportLookup(end, resolvedAt);
+      end.events?.progress?.();
+    });
+    scheduler.schedule(Math.min(resolvedAt, scheduler.now + lookupReportInterval), report);
   }
 
   /** A dial reaches the other machine. */

@@ -105,6 +105,10 @@ export class SimPipe implements BytePipe, ConnectionEvents {
     this.events?.opened();
   }
 
+  progress(): void {
+    this.events?.progress?.();
+  }
+
   frame(segment: Uint8Array): void {
     if (segment.length > 0) {
       if (!this.dropping) this.events?.receive(segment);

@@ -45,6 +45,7 @@ export class Reachability {
   ): Connection {
     const connection = connect({
       opened: () => events.opened(),
+      progress: () => events.progress?.(),
       drained: () => events.drained(),
       frame: (bytes) => {
         seen.heardAt = this.clock.monotonic();

@@ -3,6 +3,7 @@ import { LogError } from "../../../core/base/errors.ts";
 import type { Address, CloseReason, Service } from "../../../core/io/network.ts";
 import { splitAddress } from "../process/address.ts";
 import type { Handles } from "../process/handles.ts";
+import { startConnectTimer } from "./connect-timer.ts";
 import { listenTo } from "./frame-port.ts";
 import { SocketDuplex } from "./frame-socket.ts";
 import type { Duplex, FrameStream } from "./frame-stream.ts";
@@ -39,14 +40,14 @@ export function dial(options: DialledOptions): Duplex {
   options.handles.addSocket(socket);
   socket.write(encodeGreeting(service));
   let seen: Buffer = Buffer.alloc(0);
-  // Start the timer after the lookup: time lost to an unresponsive DNS server must not count against the
-  // peer.
-  let timer = net.isIP(splitAddress(address).host) === 0 ? undefined : startHandshakeTimer(stream);
-  socket.once("lookup", (error: Error | null) => {
-    if (error === null && !stream.isEnded) timer ??= startHandshakeTimer(stream);
+  const stopTimer = startConnectTimer(socket, {
+    host: splitAddress(address).host,
+    timeoutMs: handshakeMsMax,
+    progress: () => stream.progress(),
+    timedOut: () => stream.finish("timeout", true),
   });
   const finish = (reason: CloseReason): void => {
-    clearTimeout(timer);
+    stopTimer();
     stream.finish(reason);
   };
   const ended = (error?: NodeJS.ErrnoException): void => {
@@ -63,7 +64,7 @@ export function dial(options: DialledOptions): Duplex {
     else if (response.refusal !== undefined)
       refuse({ ...response.refusal, why: `${address}: ${response.refusal.why}` });
     else {
-      clearTimeout(timer);
+      stopTimer();
       detach();
       const take = listenTo(socket, stream, finish);
       stream.opened();
@@ -75,7 +76,7 @@ export function dial(options: DialledOptions): Duplex {
   };
   /** Closes the socket, and ignores the events that follow. */
   const hangUp = (): void => {
-    clearTimeout(timer);
+    stopTimer();
     detach();
     socket.on("error", () => undefined);
     socket.destroy();
@@ -91,10 +92,6 @@ export function dial(options: DialledOptions): Duplex {
   };
   socket.on("data", greeted).on("error", ended).on("end", onClosed).on("close", onClosed);
   return new SocketDuplex(socket, false);
-}
-
-function startHandshakeTimer(stream: FrameStream): NodeJS.Timeout {
-  return setTimeout(() => stream.finish("timeout", true), handshakeMsMax);
 }
 
 function connected({ address, dial: secured }: DialledOptions): net.Socket {

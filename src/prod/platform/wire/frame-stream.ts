@@ -128,6 +128,12 @@ export class FrameStream implements Connection {
     this.events?.opened();
   }
 
+  progress(): void {
+    if (this.ended) return;
+    this.turns.enter();
+    this.events?.progress?.();
+  }
+
   receive(frame: Uint8Array): void {
     if (this.ended) return;
     this.turns.enter();

@@ -5,13 +5,14 @@ import { WireStream } from "../../../core/wire/wire-stream.ts";
 import { isLoopback, splitAddress } from "../process/address.ts";
 import type { Turns } from "../process/turn.ts";
 import type { TlsContext } from "../tls/tls-context.ts";
+import { startConnectTimer } from "./connect-timer.ts";
 import { closeReasonOf } from "./dialled.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { SocketPipe } from "./socket-pipe.ts";
 import { requestUpgrade } from "./start-tls.ts";
 import { hostTlsOptions, whyDistrusted } from "./tls-dial.ts";
 
-/** An outbound connection fails with `timeout` if it is not established within this time. */
+/** An outbound connection fails with `timeout` if it is not established within this time after DNS resolution. */
 const connectMsMax = 5_000;
 
 export interface WireDialOptions {
@@ -41,11 +42,15 @@ export function dialWire(
   const pipe = new SocketPipe(socket, turns);
   const stream = new WireStream(pipe, false, { protocol, remote, limits: bufferLimits.client });
   stream.dial(events);
-  const timer = setTimeout(() => {
-    stream.lost("timeout");
-    pipe.reset();
-  }, connectMsMax);
-  socket.once("close", () => clearTimeout(timer));
+  const stopTimer = startConnectTimer(socket, {
+    host,
+    timeoutMs: connectMsMax,
+    progress: () => stream.progress(),
+    timedOut: () => {
+      stream.lost("timeout");
+      pipe.reset();
+    },
+  });
   const attach = (ready: net.Socket): void => {
     pipe.attach(stream, ready);
     ready.once("error", (error) => {
@@ -53,7 +58,7 @@ export function dialWire(
       if (why !== undefined) distrusted?.(why, error);
     });
     ready.once(context === undefined ? "connect" : "secureConnect", () => {
-      clearTimeout(timer);
+      stopTimer();
       stream.opened();
     });
   };

@@ -76,6 +76,7 @@ export class QueueProcess {
   private gated(events: OutboundEvents): OutboundEvents {
     return {
       opened: () => this.deliver(() => events.opened()),
+      progress: () => this.deliver(() => events.progress?.()),
       frame: (frame) => this.deliver(() => events.frame(frame)),
       drained: () => this.deliver(() => events.drained()),
       closed: (reason) => this.deliver(() => events.closed(reason)),

@@ -16,6 +16,7 @@ export function observedNetwork(network: Network, observer: MessageObserver): Ne
     connect: (address, service, events) => {
       const connection = network.connect(address, service, {
         opened: () => events.opened(),
+        progress: () => events.progress?.(),
         frame: (frame) => {
           observer.received(decodeResponse(frame));
           events.frame(frame);

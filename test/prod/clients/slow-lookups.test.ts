@@ -1,0 +1,32 @@
+import dns from "node:dns";
+import { expect } from "chai";
+import { LogClient } from "#prod/index";
+import { startCluster } from "#prod/testing/start-cluster";
+
+describe("a client whose names resolve slowly @slow", () => {
+  const { lookup } = dns;
+  /** Each name is its delay, such as `2500.example`. */
+  before(() => {
+    dns.lookup = (name, ...rest) => {
+      const delayMs = /^(\d+)\.example$/.exec(name)?.[1];
+      if (delayMs === undefined) lookup(name, ...rest);
+      else setTimeout(() => lookup("127.0.0.1", ...rest), Number(delayMs)).unref();
+    };
+  });
+  after(() => {
+    dns.lookup = lookup;
+  });
+
+  it("appends to the log, although a lookup takes longer than a handshake may", async () => {
+    await using cluster = await startCluster({ services: ["log"] });
+    await using client = new LogClient({ peers: cluster.peers.replace("127.0.0.1", "2500.example") });
+    expect((await client.append("a")).index).to.be.at.least(0);
+  });
+
+  it("does not wait for a name that never resolves, if the log has another address", async () => {
+    await using cluster = await startCluster({ services: ["log"] });
+    const silent = ["a", "b", "c"].map((id, at) => `${id}-${1_000_000 + at}.example:1`);
+    await using client = new LogClient({ peers: [...silent, cluster.peers].join(";") });
+    expect((await client.append("a")).index).to.be.at.least(0);
+  });
+});
