@@ -210,6 +210,51 @@ describe("a PostgreSQL host @slow", function () {
     expect(report).to.include("accepted as untested: audit(), steps()");
   });
 
+  it("fails for such a routine however it is reached, and not for one that does not run", async () => {
+    const steps = "perform from t; update t set n = 3";
+    const [values, triggers] = [
+      ["in_view", "in_default", "dynamic", "failing", "unused"],
+      ["cascaded", "partitioned", "deferred"],
+    ];
+    const routines = `
+      ${values.map((name) => `create function ${name}() returns int language plpgsql as 'begin ${steps}; return 1; end';`).join("")}
+      ${triggers.map((name) => `create function ${name}() returns trigger language plpgsql as 'begin ${steps}; return null; end';`).join("")}
+      create function "It's atomic"() returns int begin atomic update t set n = 1; select n from t; end;
+      do $$ begin execute format('create function %I() returns void language sql as %L', 'generated', 'select from t; delete from t'); end $$;
+      create view v as select in_view();
+      create table parents (id int primary key, n int default in_default());
+      create table children (id int references parents on delete cascade);
+      create trigger one after delete on children for each row execute function cascaded();
+      create constraint trigger two after insert on children initially deferred for each row execute function deferred();
+      create table events (id int) partition by list (id);
+      create table other_events partition of events default;
+      create trigger three after insert on other_events for each row execute function partitioned();`;
+    const { message } = await failing({
+      hosts: { db: postgres({ schema: [schema, routines] }) },
+      data,
+      async client(sim) {
+        const { connect } = await import(sim.data);
+        const [session] = [await connect(), await connect()];
+        for (const sql of [
+          "select * from v",
+          "insert into parents values (1)",
+          "insert into children values (1)",
+          "delete from parents",
+          "insert into events values (1)",
+          "do $$ begin execute 'select dyn' || 'amic()'; end $$",
+          `select "It's atomic"(), generated()`,
+          "select unused() where false",
+        ])
+          await session(sql);
+        await session("select failing() / 0").catch(() => {});
+      },
+    });
+    const names = [...values.slice(0, -1), ...triggers, "It's atomic", "generated"].sort();
+    expect(message.replace(/\s+/g, " ")).to.include(
+      `accept: [${names.map((name) => `"${name}()"`).join(", ")}]`,
+    );
+  });
+
   it("accepts sessions as soon as the faults end, and reports no unsynced data", async () => {
     const { runs } = await run({
       data,

@@ -1,45 +1,28 @@
 import { expect } from "chai";
-import { describeCommands } from "#simulate/guest/databases/postgres/sql/commands";
-import { findSteps } from "#simulate/guest/databases/postgres/sql/routines";
+import { rewrite } from "#simulate/guest/databases/postgres/sql/rewrite";
 
-const twoSteps = "language plpgsql as $$ begin perform from t; update t set n = 1; end $$";
+const twoSteps = "begin perform from t; update t set n = 1; end";
 
-/** What the last statement runs, after the others have defined it. */
-function stepsOf(sql: string): string[] {
-  const routines = describeCommands(sql).map(({ routine }) => routine);
-  const defined = routines.flatMap((routine) =>
-    routine?.name === undefined ? [] : [[routine.name, routine]],
-  );
-  return findSteps(routines.at(-1), new Map(defined));
+/** The names that the code in a query reports when it runs. */
+function reportsOf(sql: string): string[] {
+  return Array.from(rewrite(sql).sql.matchAll(/quorumlog_runs\('+(.*?)'+\)/g), ([, name]) => name);
 }
 
 describe("the code that PostgreSQL runs without interleaving", () => {
-  const trigger = `create function audit() returns trigger ${twoSteps};
-    create trigger audited before update of n or delete on app."Orders" for each row execute function audit();`;
-
-  it("includes every routine of a statement, so that accepting one hides no other", () => {
-    const both = `create function a() returns void ${twoSteps}; create function b() returns void ${twoSteps};`;
-    expect(stepsOf(`${both} select a(), b()`)).to.deep.equal(["a()", "b()"]);
-  });
-
-  for (const [statement, fires] of [
-    ['update only app."Orders" set n = 1', true],
-    ['with gone as (delete from "Orders" returning n) select n from gone', true],
-    ['insert into "Orders" values (1) on conflict (id) do update set n = 2', true],
-    ['merge into "Orders" using t on true when matched then delete', true],
-    [`create function f() returns void language sql as 'delete from "Orders"'; select f()`, true],
-    ['insert into "Orders" values (1)', false],
-    ['select n from "Orders" for update', false],
-    ["update t set n = 1", false],
-    ['drop trigger if exists audited on "Orders"; delete from "Orders"', false],
+  for (const [sql, ...names] of [
+    [`create or replace procedure app."Pay"(language text) as '${twoSteps}' language plpgsql`, "Pay()"],
+    ["create function f() returns void language 'sql' as $$ select from t; delete from t $$", "f()"],
+    [`do language plpgsql $$ declare n int; ${twoSteps} $$`, "a DO block"],
+    ["do $$ begin for i in 1..2 loop delete from t; end loop; end $$", "a DO block"],
+    [`do $$ begin create function f() returns void as '${twoSteps}' language plpgsql; end $$`, "f()"],
+    ["create function f() returns void language sql as 'update t set n = 1'"],
+    ["create function f() returns int stable language sql as 'select n from t; select n from t'"],
+    [
+      "do $$ begin if a is distinct from b then x := extract(epoch from now()); end if; y := a is distinct from c; update t set n = x; end $$",
+    ],
   ])
-    it(`${fires ? "includes" : "excludes"} a trigger for: ${statement}`, () => {
-      expect(stepsOf(`${trigger} ${statement}`)).to.deep.equal(fires ? ["audit()"] : []);
+    it(`reports ${names[0] ?? "nothing"}, also if it is defined again from its stored text: ${sql}`, () => {
+      expect(reportsOf(sql)).to.deep.equal(names);
+      expect(reportsOf(rewrite(sql).sql)).to.deep.equal(names);
     });
-
-  it("excludes expressions that only spell FROM", () => {
-    const body =
-      "begin if a is distinct from b then x := extract(epoch from now()); end if; y := a is distinct from c; update t set n = x; end";
-    expect(stepsOf(`do $$ ${body} $$`)).to.deep.equal([]);
-  });
 });

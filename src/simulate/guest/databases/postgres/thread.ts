@@ -59,7 +59,6 @@ async function execute(command: Command): Promise<Reply> {
   templates.set(templateKey(server, run.plan, command.image), {
     image: await cluster.capture(),
     traits: run.traits,
-    routines: run.routines,
   });
   for (const key of [...templates.keys()].slice(0, -templatesMax)) templates.delete(key);
   return command.image === undefined ? reset(server, cluster, run.plan) : { type: "done", effects: [] };

@@ -10,15 +10,8 @@ import {
 import { type Effect, type Instant, Refusal, type SessionId } from "../protocol.ts";
 import type { Backend } from "../server/backend.ts";
 import { callCode } from "../sql/catalog.ts";
-import {
-  type Command,
-  describeCommands,
-  endsTransaction,
-  exceedsPauses,
-  type Pause,
-} from "../sql/commands.ts";
+import { describeCommands, endsTransaction, exceedsPauses, type Pause } from "../sql/commands.ts";
 import type { Trait } from "../sql/rewrite.ts";
-import { findSteps, type Routines } from "../sql/routines.ts";
 import { keepAliveOf, observedSettings, storedName } from "../sql/timeouts.ts";
 import { canceled, timeoutErrors } from "./errors.ts";
 import { Outbox } from "./outbox.ts";
@@ -30,7 +23,6 @@ import { SessionTimers } from "./session-timers.ts";
 export interface ConversationContext {
   readonly now: Instant;
   readonly traits: Set<Trait>;
-  readonly routines: Routines;
   /** The latest commit that a real server would have acknowledged before its sync. */
   asynchronousCommitAt: Instant | undefined;
   /** 0 for a process that is not a session's. */
@@ -70,6 +62,9 @@ export class Conversation {
   private repliesDue = untilReady;
   /** The type of the next reply to something that the client did not send. */
   private hiddenType = "";
+  /** Of the latest query: how many of its statements have completed, and the code that has reported that it runs. */
+  private completedCommands = 0;
+  private readonly uninterrupted = new Set<string>();
   private areSettingsStale = true;
   private maySettingsRevert = false;
   private commitsAsynchronously = false;
@@ -98,7 +93,7 @@ export class Conversation {
 
   /** The request has arrived. A commit is sent only later. */
   begin(request: Request): void {
-    const { now, traits, routines } = this.context;
+    const { now, traits } = this.context;
     this.request = request;
     this.recorder.begin(request);
     this.timers.stop("idle_session_timeout", "idle_in_transaction_session_timeout");
@@ -106,28 +101,23 @@ export class Conversation {
     for (const trait of request.statement.traits) traits.add(trait);
     if (request.statement.changesSetting) this.areSettingsStale = this.maySettingsRevert = true;
     const { commands } = request.statement;
-    for (const { routine } of commands) if (routine?.name !== undefined) routines.set(routine.name, routine);
+    this.completedCommands = 0;
+    this.uninterrupted.clear();
+    if (request.executes === true && exceedsPauses(commands))
+      this.emit({ type: "uninterrupted", code: "a long query", sql: request.statement.text });
     // No pause precedes the first statement of a query.
     if (this.transactionAt === undefined || (commands.length > 1 && endsTransaction(commands[0])))
       this.beginTransaction(now);
     this.statementAt = now;
   }
 
-  /** What the current request runs without a pause, although it has several statements. */
-  findUninterrupted(): Effect[] {
-    const { statement, executes } = this.request;
-    if (statement === undefined || executes !== true) return [];
-    const { text, commands } = statement;
-    const effect = (code: string, sql: string): Effect => ({ type: "uninterrupted", code, sql });
-    const codeOf = ({ routine }: Command): string[] => findSteps(routine, this.context.routines);
-    // Those commands are of the rewritten text.
-    const written = commands.some((command) => codeOf(command).length > 0) ? describeCommands(text) : [];
-    return [
-      ...(exceedsPauses(commands) ? [effect("a long query", text)] : []),
-      ...written.flatMap((command) =>
-        codeOf(command).map((code) => effect(code, text.slice(command.start, command.end))),
-      ),
-    ];
+  /** The current statement runs this code without a pause, although it has several statements. */
+  private onUninterrupted(code: string): void {
+    if (this.uninterrupted.has(code)) return;
+    this.uninterrupted.add(code);
+    const { sql } = this.recorder;
+    const command = describeCommands(sql)[this.completedCommands];
+    this.emit({ type: "uninterrupted", code, sql: sql.slice(command?.start, command?.end) });
   }
 
   /** Call it before the backend continues after a call of `quorumlog_pause`. */
@@ -157,6 +147,7 @@ export class Conversation {
       if (finalReplies.includes(type)) this.repliesDue -= 1;
       const shown = this.translate(received);
       if (shown === undefined || isHidden || (this.request.isConverted && "12n".includes(type))) continue;
+      if (type === "C") this.completedCommands += 1;
       this.recorder.observe(shown);
       const isCommit = this.outbox.add(shown);
       if (isCommit && this.commitsAsynchronously) this.context.asynchronousCommitAt = this.context.now;
@@ -249,7 +240,8 @@ export class Conversation {
       throw new Refusal(`ANALYZE of a random sample of ${table}`, this.recorder.sql);
     }
     if (report.C !== callCode) return notice;
-    if (report.M !== "settings") this.call = report;
+    if (report.M === "runs") this.onUninterrupted(report.D ?? "");
+    else if (report.M !== "settings") this.call = report;
     else {
       this.configure(report.D?.split("|") ?? []);
       this.areSettingsStale = this.maySettingsRevert = true;

@@ -10,7 +10,6 @@ import {
 import type { Cluster } from "../server/cluster.ts";
 import { superuser } from "../server/settings.ts";
 import type { Trait } from "../sql/rewrite.ts";
-import type { Routines } from "../sql/routines.ts";
 import { parseDuration, storedName } from "../sql/timeouts.ts";
 import { canceled, terminated } from "./errors.ts";
 import { Mailbox } from "./mailbox.ts";
@@ -20,7 +19,6 @@ import { Session, type SessionContext } from "./session.ts";
 /** What is known about the code in a server's databases. */
 export interface Code {
   readonly traits: Set<Trait>;
-  readonly routines: Routines;
 }
 
 /**
@@ -36,7 +34,6 @@ export class LockStep implements SessionContext {
   readonly monitor: Monitor;
   readonly mailbox: Mailbox;
   readonly traits: Set<Trait>;
-  readonly routines: Routines;
   readonly effects: Effects = [];
   readonly sessions: Map<SessionId, Session> = new Map();
   readonly blocked: Set<Session> = new Set();
@@ -50,7 +47,6 @@ export class LockStep implements SessionContext {
     this.monitor = monitor;
     this.mailbox = new Mailbox(cluster.data);
     this.traits = new Set(code?.traits);
-    this.routines = new Map(code?.routines);
   }
 
   simulatedPid(realPid: number): SessionId {

@@ -100,7 +100,6 @@ export class Session {
     if (request === "terminate") await this.terminate();
     else {
       conversation.begin(request);
-      this.reportUninterrupted();
       const isPipelined = this.address !== undefined && this.completedAt === this.context.now.monotonic;
       if (request.commits) this.wait("syncing");
       else if (request.executes && isPipelined) this.wait("pausing");
@@ -210,11 +209,10 @@ export class Session {
     return this.run(this.answering(deferredCancel === undefined ? "" : "cancel"));
   }
 
-  private reportUninterrupted(): void {
-    const effects = this.address === undefined ? [] : this.conversation.findUninterrupted();
-    if (effects.length === 0) return;
-    if ([...this.context.sessions.values()].some((other) => other !== this && other.address !== undefined))
-      for (const effect of effects) this.emit(effect);
+  /** Whether it is a client's session, and another client has one too. */
+  private get hasRival(): boolean {
+    const isRival = (other: Session): boolean => other !== this && other.address !== undefined;
+    return this.address !== undefined && this.context.sessions.values().some(isRival);
   }
 
   /** @param hasReacted false while the backend is still in a wait that it is about to leave. */
@@ -362,6 +360,6 @@ export class Session {
   }
 
   private emit(effect: Effect): void {
-    this.context.effects.push([this.id, effect]);
+    if (effect.type !== "uninterrupted" || this.hasRival) this.context.effects.push([this.id, effect]);
   }
 }

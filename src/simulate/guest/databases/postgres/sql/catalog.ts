@@ -52,6 +52,10 @@ begin
     if polls = 1 then raise info using errcode = '${callCode}', message = verb, detail = argument; end if;
   end loop;
 end $$;
+create function quorumlog_runs(code text) returns bool language plpgsql as $$ begin
+  raise info using errcode = '${callCode}', message = 'runs', detail = code;
+  return true;
+end $$;
 create function quorumlog_rewrite(sql text) returns text
   return case when sql collate "C" ~* '${notableSql}' then quorumlog_ask('rewrite', sql) else sql end;`;
 

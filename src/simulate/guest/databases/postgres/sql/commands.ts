@@ -1,5 +1,4 @@
 /** What each statement of a query means for its transaction, and where other sessions must get a turn. */
-import { describeRoutine, type Routine } from "./routines.ts";
 import { splitStatements, tokenize } from "./tokens.ts";
 
 export interface Command {
@@ -9,8 +8,6 @@ export interface Command {
   readonly isChained: boolean;
   readonly start: number;
   readonly end: number;
-  /** The code that it defines or runs. */
-  readonly routine: Routine | undefined;
 }
 
 /** What follows a call of `quorumlog_pause`. The inner ones are in a procedure, the others between statements. */
@@ -42,8 +39,6 @@ export function describeCommands(sql: string): Command[] {
       isChained: words.slice(-2).join(" ") === "and chain",
       start: tokens[0]?.start ?? 0,
       end: tokens.at(-1)?.end ?? 0,
-      routine:
-        role === "accesses" || /^(create|drop trigger)\b/.test(head) ? describeRoutine(words) : undefined,
     };
   });
 }

@@ -1,6 +1,7 @@
 /** Redirects the syntax that reaches the real clock or its timers. Functions are replaced in `catalog.ts`. */
 import { Refusal } from "../protocol.ts";
 import { pauseCall } from "./commands.ts";
+import { withReport } from "./routines.ts";
 import { isRedirected, observedSettings, storedName } from "./timeouts.ts";
 import { mapString, splitStatements, type Token, tokenize, unquoteName } from "./tokens.ts";
 
@@ -50,7 +51,7 @@ const refusals: readonly (readonly [pattern: RegExp, feature: string])[] = [
 
 /** Matches at least all SQL in which `rewrite` finds anything. The server applies it to dynamic SQL. */
 export const notableSql =
-  "current_(time|date)|localtime|_timeout|tcp_keepalives|check_interval|max_connections|synchronous_commit|analy[sz]e|tablesample|\\m(listen|exception|execute|copy|commit|rollback)\\M|create\\s+subscription";
+  "current_(time|date)|localtime|_timeout|tcp_keepalives|check_interval|max_connections|synchronous_commit|analy[sz]e|tablesample|\\m(listen|exception|execute|copy|commit|rollback)\\M|create\\s+(or\\s+replace\\s+)?(subscription|function|procedure)|\\mdo\\s*(language|[$]|e?\\x27)";
 
 /** @throws Refusal */
 export function rewrite(sql: string, level: Level = "query", traits: Set<Trait> = new Set()): Rewritten {
@@ -84,7 +85,9 @@ export function rewrite(sql: string, level: Level = "query", traits: Set<Trait> 
       if (observedSettings.includes(name) && isAssigned(at, outline)) {
         text = storedName(name);
         isSetting = true;
-      } else if (isCode(at, command)) text = mapString(text, (code) => rewrite(code, "body", traits).sql);
+      } else if (isCode(at, command))
+        text = mapString(withReport(words, i), (code) => rewrite(code, "body", traits).sql);
+      else if (at(0) === "atomic" && at(-1) === "begin") text = withReport(words, i);
       else if (level === "body" && endsTransaction(at))
         text = pauseCall(text === "commit" ? "inner commit" : "inner abort") + text;
       else if (level === "body" && executesString(at)) {
