@@ -73,8 +73,46 @@ describe("the masking of credentials", () => {
       ["postgres://app:hunter2@db/app", "postgres://app:***@db/app"],
       ["token=it's&n=1", "token=***&n=1"],
       ['{"password":"my purple gir…', '{"password":"***'],
+      ["user: ada\ndb_password: my, purple\nport: 1", "user: ada\ndb_password: ***\nport: 1"],
+      ["password:hunter2", "password:***"],
+      ["{ userPin: 1234, n: 1 }", "{ userPin: ***, n: 1 }"],
+      ["sent Authorization: Bearer a.b", "sent Authorization: ***"],
+      ['{"log":"api-key: k1","n":1}', '{"log":"api-key: ***","n":1}'],
+      ["user%5Bpassword%5D=ab&n=1", "user%5Bpassword%5D=***&n=1"],
     ])
       expect(new Secrets().masked(text)).to.equal(expected);
+  });
+
+  it("hides an unquoted value of a request where it recurs", () => {
+    const secrets = new Secrets();
+    secrets.learn({ body: "user: ada\r\npassword: my purple giraffe\r\n" });
+    expect(secrets.masked("['ada', 'my purple giraffe']")).to.equal("['ada', '***']");
+  });
+
+  it("hides a nested value of one or two characters, and a nested number", () => {
+    for (const value of ["Q", "QZ", 7, 7777])
+      for (const fields of [
+        { password: { new: value } },
+        { passwords: [value, value] },
+        [{ name: "password", value }],
+      ]) {
+        const body = JSON.stringify(fields);
+        const secrets = new Secrets();
+        secrets.learn({ body });
+        for (const text of [body, JSON.stringify(body), inspect(fields), `${new URLSearchParams({ body })}`])
+          expect(secrets.masked(text)).not.to.match(/Q|(?<!%)7/);
+        expect(secrets.masked("QZ x Q, id=7 limit 7")).to.equal("QZ x Q, id=7 limit 7");
+      }
+  });
+
+  it("keeps what only resembles an unquoted field", () => {
+    for (const text of [
+      "POST /reset-password: users.email",
+      "sessions: 2 rows, shipping: express",
+      "{ tokens: 100, token: null, session: { id: 1 } }",
+      "GET session:42",
+    ])
+      expect(new Secrets().masked(text)).to.equal(text);
   });
 
   it("keeps placeholders, counters and the words of a statement", () => {

@@ -11,7 +11,11 @@ const [secretName, codeName] = [new RegExp(word, "i"), new RegExp(codeWord, "i")
 /** Deeper JSON is searched as text. */
 const depthMax = 64;
 
-const name = String.raw`${word}[\w\[\]-]{0,40}`;
+const name = String.raw`${word}(?:[\w\[\]-]|%5[bd]){0,40}`;
+/** A name in plain text, such as YAML or a log. It ends in its word, unlike `sessions`, and is not a URL's path. */
+const plainName = String.raw`(?:${word}|passw(?:or)?d|credentials|(?-i:(?<=[a-z])(?:Pass|Pin|Otp)))(?<!/[\w-]{1,60})`;
+/** A line ends an unquoted value, as does the string or the object that contains it. */
+const plainEnd = String.raw`\\[nr]|\\?["'](?:[,\]})]|$)|, \w+: | \}`;
 const assigns = String.raw`${name}(?:\\?["'])?\s{0,8}[:=]\s{0,8}`;
 /** Each captures what precedes a value, and the value up to its closing delimiter or the end of the text. */
 const fieldPatterns = [
@@ -25,6 +29,7 @@ const fieldPatterns = [
   String.raw`(; name="[^"]{0,40}?${name}"\s+)((?:(?!\s+--).)+)`,
   String.raw`(<[\w:]{0,40}?${name}(?: [^<>]{0,200})?>)(<!\[CDATA\[.*?(?:\]\]>|$)|[^<]+)`,
   String.raw`(://[^\s:/@]{0,100}:)([^\s/"']+)(?=@)`,
+  String.raw`(${plainName}:[ \t]{1,8}|(?<![^\n])passw(?:or)?d:)(?![\s'"\x60{[]|\\"|(?:null|undefined|true|false)\b)((?:(?!${plainEnd})[^\r\n])+)`,
   // A form, a query or a row. SQL has placeholders and counters here.
   String.raw`(${name}=)(?!['"<\x60]|\\"|null\b|(?:[$?:@]\w*|\d{1,6})(?:[&\s,;)]|$))([^&\s"]*[^&\s",;)])`,
 ];
@@ -50,21 +55,28 @@ export function replaceFields(text: string, replace: (value: string) => string):
 /** The credentials in a body, decoded and as they were sent. Clients often declare a wrong type, so it is not trusted. */
 export function secretsInBody(body: string): string[] {
   const found: string[] = [];
-  const visit = (value: unknown, key: string, isInside: boolean, depth: number): void => {
-    const isSecret = isInside || isSecretName(key);
-    if (typeof value === "number" && codeName.test(separated(key))) found.push(`${value}`);
+  /** @param outer the secret name that the value is nested in, if any. */
+  const visit = (value: unknown, key: string, outer: string, depth: number): void => {
+    const isSecret = outer !== "" || isSecretName(key);
+    if (typeof value === "number" && codeName.test(separated(`${outer} ${key}`))) found.push(`${value}`);
     else if (typeof value === "string" && isSecret) found.push(value);
     else if (typeof value === "string" && depth < depthMax) search(value, depth + 1);
     else if (typeof value === "object" && value !== null && depth < depthMax)
       for (const [inner, item] of Object.entries(value))
-        if (Array.isArray(value)) visit(item, key, isInside, depth + 1);
+        if (Array.isArray(value)) visit(item, key, outer, depth + 1);
         // A session is a record of ordinary values, unlike `password: { old, new }`.
-        else visit(item, fieldName(value, inner), isInside || (isSecret && !/session/i.test(key)), depth + 1);
+        else
+          visit(
+            item,
+            fieldName(value, inner),
+            outer || (isSecret && !/session/i.test(key) ? key : ""),
+            depth + 1,
+          );
   };
   const search = (text: string, depth: number): void => {
     const json = parsedJson(text);
     const fields = json === undefined ? (multipartFields(text) ?? formFields(text)) : [["", json] as const];
-    for (const [key, value] of fields) visit(value, key, false, depth);
+    for (const [key, value] of fields) visit(value, key, "", depth);
     replaceFields(text, (value) => {
       found.push(value, `${parsedJson(`["${value}"]`) ?? decoded(value)}`);
       return "";

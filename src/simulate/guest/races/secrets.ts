@@ -11,7 +11,7 @@ import {
 } from "./secret-fields.ts";
 
 const mask = "***";
-/** A shorter value is masked only in its field. */
+/** A shorter value is masked only in its field, and where it is a whole string or number of a structure. */
 const keyChars = 3;
 /** A text that begins like a credential for this long is one too, such as the token of another trial. */
 const distinctChars = 12;
@@ -40,6 +40,10 @@ export class Secrets {
   /** Every spelling of every value, by its first `keyChars` characters. */
   private readonly spellings = new Map<string, Set<string>>();
 
+  /** Matches the short values of bodies. No name need mark one, as in `password: { new: "ab" }`. */
+  private shortValues: RegExp | undefined;
+  private readonly shortPatterns = new Set<string>();
+
   /** Remembers the credentials of an HTTP message, so that they are also masked where no name marks them. */
   learn({
     path = "",
@@ -50,17 +54,24 @@ export class Secrets {
     headers?: Headers;
     body: Buffer | string;
   }): void {
+    const inBody = secretsInBody(body.toString());
     const values = [
       ...headers.flatMap(([name, value]) => secretsInHeader(name, value)),
       ...secretsInUrl(path),
-      ...secretsInBody(body.toString()),
+      ...inBody,
     ];
     for (const value of values) this.add(value);
+    const { size } = this.shortPatterns;
+    for (const pattern of inBody.flatMap(patternsOfShort)) this.shortPatterns.add(pattern);
+    if (this.shortPatterns.size > size) this.shortValues = new RegExp([...this.shortPatterns].join("|"), "g");
   }
 
   /** A copy of plain data in which every text is masked. */
   masked<Value>(value: Value): Value {
-    if (typeof value === "string") return replaceFields(this.withoutValues(value), () => mask) as Value;
+    if (typeof value === "string") {
+      const text = replaceFields(this.withoutValues(value), () => mask);
+      return (this.shortValues === undefined ? text : text.replace(this.shortValues, mask)) as Value;
+    }
     if (Array.isArray(value)) return value.map((item) => this.masked(item)) as Value;
     if (typeof value !== "object" || value === null) return value;
     return Object.fromEntries(
@@ -110,6 +121,15 @@ function inspected(text: string): string {
 
 function encoded(texts: ReadonlySet<string>): Set<string> {
   return new Set([...texts].flatMap((text) => [text, ...encodings.map((encode) => encode(text))]));
+}
+
+/** Where a value that is too short to be recognized elsewhere is an element of JSON or of an inspected object. */
+function patternsOfShort(value: string): string[] {
+  const number = String.raw`(?<=(?:[:[,]|%3A|%5B|%2C)\s{0,8})${value}(?=\s*(?:[,\]}…]|%2C|%5D|%7D|$))`;
+  const patterns = /^\d{1,5}$/.test(value) ? [number] : [];
+  if (value === "" || value.length >= keyChars) return patterns;
+  const spellings = [...encoded(encoded(new Set([value])))].map(RegExp.escape).join("|");
+  return [...patterns, String.raw`(?<=["'\x60]|%22)(?:${spellings})(?=\\*["'\x60]|(?:%5C)*%22|…)`];
 }
 
 function secretsInHeader(name: string, value: string): string[] {
