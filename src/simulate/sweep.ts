@@ -37,7 +37,7 @@ export async function sweep(
   const active = new Map<number, AbortController>();
   let failed: FailedTrial | undefined;
   let first: Trial | undefined;
-  const untested = new Untested(plan, config.requiredFaults);
+  const untested = new Untested(config);
   let next = firstSeed;
   let end = lastSeed;
   const endAt = (last: number): void => {

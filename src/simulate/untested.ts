@@ -1,5 +1,6 @@
 /** Notices when seeds pass without testing what was asked. */
 import { count } from "../explain/story/lines.ts";
+import type { Config } from "./config.ts";
 import { splitSegment } from "./fault-groups.ts";
 import { hasFaults, requestedFaults } from "./faults.ts";
 import type { Plan, RunOutcome } from "./guest/protocol.ts";
@@ -10,6 +11,8 @@ const diskFaults: readonly string[] = ["slowDisk", "fullDisk", "bitFlip", "wipe"
 /** The only disk fault that affects each kind of database. */
 const databaseDiskFaults: Readonly<Record<string, string>> = { postgres: "slowDisk", redis: "wipe" };
 const addSetup = "Add `setup() {}` to the options, so that the faults wait until the hosts listen.";
+const emptyClient =
+  "the client did nothing: it sent no request, asserted nothing and returned no result. Send requests from it, or add a `check` of the logs.";
 const moreFaults =
   "Shorten their intervals, raise `seconds`, or keep the client running while `sim.faulty` is true.";
 
@@ -62,8 +65,11 @@ export class Untested {
   private seedsWithFewOperations = 0;
   private seedsWithoutFaults = 0;
   private hadFaults = false;
+  /** Whether any run has given the test something to judge. */
+  private hasSubject: boolean;
 
-  constructor(plan: Plan, requiredFaults?: readonly string[]) {
+  constructor({ plan, requiredFaults, check }: Pick<Config, "plan" | "requiredFaults" | "check">) {
+    this.hasSubject = check !== undefined;
     this.requiredFaults = requiredFaults;
     this.plan = plan;
     for (const { name, files } of plan.hosts) if (Object.keys(files).length > 0) this.diskUsers.add(name);
@@ -73,6 +79,7 @@ export class Untested {
     const { coverage, faults, decisions, seed } = outcome;
     const hasFewOperations = coverage.hasLoops && coverage.operations < operationsMin;
     this.seeds += 1;
+    this.hasSubject ||= !coverage.isEmpty || outcome.returned?.value !== undefined;
     this.seedsWithFewOperations += Number(hasFewOperations);
     this.seedsWithoutFaults += Number(coverage.faultsUnderLoad === 0);
     this.hadFaults ||= decisions.some(({ kind }) => kind !== splitSegment);
@@ -104,7 +111,7 @@ export class Untested {
       findings.push(
         `fewer than ${operationsMin} operations succeeded in ${ofSeeds(fewOperations)}. ${hint ?? "Use milder faults, raise `seconds`, or check the client's requests."}`,
       );
-    if (!hasFaults(this.plan)) return findings;
+    if (!hasFaults(this.plan)) return this.hasSubject ? findings : [...findings, emptyClient];
     if (!this.hadFaults) return [...findings, `faults are configured, but none occurred. ${moreFaults}`];
     if (2 * withoutFaults > seeds)
       findings.push(

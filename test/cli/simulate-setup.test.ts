@@ -123,6 +123,24 @@ describe("a simulation that tests next to nothing @slow", () => {
     expect(faulty.report).to.match(/faults? fell during the workload$/);
   });
 
+  it("fails if the client does nothing, and nothing else is checked", async () => {
+    const options = { hosts: { app: "forgetful.cjs" }, seconds: 2 };
+    for (const client of [() => {}, (sim) => sim.sleep(1_000)]) {
+      const { kind, message } = await failing({ ...options, client });
+      expect(kind).to.equal("idle");
+      expect(message).to.include("the client did nothing");
+    }
+    for (const other of [
+      { check: (_, { logs }) => expect(logs).to.be.an("array") },
+      { client: () => Date.now() },
+      { client: (sim) => sim.always(sim.faulty, "it starts early") },
+      { client: (sim) => sim.restart("app") },
+      { client: async () => (await import("node:assert")).ok(Date.now() > 0) },
+      { hosts: { ...options.hosts, worker: "polling.cjs" } },
+    ])
+      await run({ ...options, client: (sim) => sim.sleep(1_000), ...other });
+  });
+
   it("takes the requests of a worker for the workload if the client sends none", async () => {
     const options = (entry: string) => ({
       hosts: { app: "forgetful.cjs", worker: entry },

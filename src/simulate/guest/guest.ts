@@ -32,6 +32,8 @@ export interface GuestEvents {
   refused(feature: string, stack: string): void;
   /** @param isReachable false if other hosts cannot connect, because the address is a loopback address. */
   listening(port: number, isReachable: boolean): void;
+  /** Its code has imported or required a module. */
+  imported?(): void;
 }
 
 /**

@@ -265,6 +265,8 @@ export interface Coverage {
   readonly faultsUnderLoad: number;
   /** Whether the client has called `sim.clients`. */
   readonly hasLoops: boolean;
+  /** Whether no request, query, fault or assertion occurred, and the client ran no code but its own. */
+  readonly isEmpty: boolean;
   /** The repeated faults that occurred. */
   readonly injected: readonly string[];
   /** When each host first listened. */

@@ -219,6 +219,7 @@ export class CommonJs {
 
   #require(specifier: string, parent: Parent): unknown {
     if (!this.#guest.alive) throw terminated;
+    this.#guest.events.imported?.();
     const path = this.Module._resolveFilename(specifier, parent, false);
     const cached = this.Module._cache[path];
     if (cached !== undefined) {

@@ -162,6 +162,7 @@ export class Loader {
   }
 
   #resolve({ specifier, attributes }: ModuleRequest, parentURL: string): ModuleRecord {
+    this.#guest.events.imported?.();
     if (!this.#guest.alive) throw terminated;
     const url = translating(this.#realm, () => this.#modules.resolveImport(specifier, parentURL));
     // TypeScript's `resolveJsonModule` needs no attribute.

@@ -34,6 +34,8 @@ export class Activity {
   readonly ofHosts: Successes = new Successes();
   /** When the client has injected a fault itself. */
   readonly scriptedFaults: Micros[] = [];
+  /** Whether a process has evaluated an assertion, or the client has read a stand-in's state or loaded a module. */
+  mayHaveChecked = false;
   private hasLoops = false;
 
   /** Earlier answers, such as those to a health check, are not part of the workload. */
@@ -47,7 +49,7 @@ export class Activity {
 
   coverage(
     decisions: readonly Decision[],
-  ): Pick<Coverage, "operations" | "faultsInjected" | "faultsUnderLoad" | "hasLoops"> {
+  ): Pick<Coverage, "operations" | "faultsInjected" | "faultsUnderLoad" | "hasLoops" | "isEmpty"> {
     const { answers, queries, operations, scriptedFaults, hasLoops } = this;
     const never = Number.POSITIVE_INFINITY;
     const work = this.attempts === 0 && !hasLoops ? this.ofHosts : answers;
@@ -66,6 +68,10 @@ export class Activity {
       faultsInjected: times.length,
       faultsUnderLoad: times.filter((at) => at >= from && at <= to).length,
       hasLoops,
+      isEmpty:
+        !hasLoops &&
+        !this.mayHaveChecked &&
+        this.attempts + work.count + queries.count + operations.count + times.length === 0,
     };
   }
 }

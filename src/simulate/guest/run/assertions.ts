@@ -18,6 +18,7 @@ export function createAssertions(run: RunState, guest: Guest): Assertions {
       run.fail("assertion", host, message, [...lines, ...callerFrames(guest)].join("\n"), keys);
   };
   const isValid = (method: string, condition: unknown, name: unknown): boolean => {
+    run.timeline.activity.mayHaveChecked = true;
     // A function or a promise would always count as true.
     if (typeof name === "string" && typeof condition !== "function" && !types.isPromise(condition))
       return true;

@@ -122,7 +122,11 @@ function runProgram(
     guest.atTurnEnd(() => run.retire(guest));
   };
 
-  const events = run.eventsOf(clientName, { exited, listening: () => undefined });
+  // The module may be `node:assert`, or the code under test.
+  const imported = (): void => {
+    run.timeline.activity.mayHaveChecked = true;
+  };
+  const events = { ...run.eventsOf(clientName, { exited, listening: () => undefined }), imported };
   const guest = run.spawn(host, run.world.clock(host.process), events);
   guest.start(program.source, ({ default: main }) => {
     // A module that exports no function is a script, which ends when its process exits.

@@ -55,6 +55,7 @@ export function controlsOf(
       const state = supervisors.get(checked("state", host, cluster.machines))?.standInState;
       if (state === undefined)
         throw invalid(`sim.state: ${host} is not a stand-in, so ask it over the network.`);
+      run.timeline.activity.mayHaveChecked = true;
       return realm.adopt(deserialize(serialize(state)));
     },
     crash: (host, how = "kill") => {
