@@ -85,7 +85,7 @@ function upgrade(cluster: NodeCluster, host: BookieHost): void {
   const file = new WatermarkFile(host.offline(), "ledgers");
   cluster.run(file.open());
   const bounds = { highestLedgerId: -1n, highestChosenId: -1n };
-  cluster.run(file.save({ ...file.mark, ...bounds, wasLost: false, areFencesChecked: false }));
+  cluster.run(file.save({ ...file.mark, ...bounds, fences: "unchecked" }));
   host.kill();
   host.start();
 }

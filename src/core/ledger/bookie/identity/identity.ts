@@ -45,6 +45,39 @@ export interface Enrolment {
   readonly born: bigint;
 }
 
+/** The content of the file `born`, which early versions did not write. */
+type Born = Uint8Array | undefined;
+
+/**
+ * What a bookie's directories show when it starts. docs/architecture/ledgers.md has the transitions.
+ * - `empty`: they are new or erased, or their first rejoin was interrupted.
+ * - `salvaged`: they have served before, and may have lost data since.
+ * - `incomplete`: only one of the two is in use, so a volume may not be mounted.
+ * - `enrolled`: they have served before, and lack nothing.
+ */
+type Directories =
+  | { readonly state: "empty" | "incomplete" }
+  | { readonly state: "salvaged" | "enrolled"; readonly instanceId: string; readonly born: Born };
+
+function* classify(
+  disk: Disk,
+  directory: string,
+  identity: BookieIdentity,
+  hasJournal: boolean,
+  limbo: Limbo,
+): Task<Directories> {
+  const read = (file: string): Task<Uint8Array | undefined> => readWholeFile(disk, `${directory}/${file}`);
+  const own = yield* read(ledgerFiles.cookie);
+  const instanceId = own && (ownCookie(own, identity).instanceId ?? "");
+  const isRejoining = !(yield* limbo.load());
+  const born = yield* read(ledgerFiles.born);
+  if (instanceId === undefined) return { state: isRejoining || !hasJournal ? "empty" : "incomplete" };
+  if (!isRejoining)
+    return { state: hasJournal || born === undefined ? "enrolled" : "incomplete", instanceId, born };
+  const hasServed = born !== undefined || (yield* read(ledgerFiles.watermark)) !== undefined;
+  return hasServed ? { state: "salvaged", instanceId, born } : { state: "empty" };
+}
+
 /**
  * Checks that the directories belong to this bookie. From the first start on, the directory and the cluster
  * hold the same cookie. Without this check, a bookie with an empty disk would report lost entries as "no such
@@ -61,36 +94,29 @@ export function* checkIdentity(
 ): Task<Enrolment | undefined> {
   const { disk, metadata } = ports;
   const { id, root } = identity;
-  const read = (file: string): Task<Uint8Array | undefined> => readWholeFile(disk, `${directory}/${file}`);
-  const own = yield* read(ledgerFiles.cookie);
-  const cookie = own === undefined ? undefined : ownCookie(own, identity);
-  const isRejoining = !(yield* limbo.load());
-  const born = yield* read(ledgerFiles.born);
-  if (isRejoining || (cookie === undefined && !hasJournal)) {
-    if (cookie !== undefined && (born !== undefined || (yield* read(ledgerFiles.watermark)) !== undefined))
-      yield* checkBeforeRejoin(ports, directory, { id, root, instanceId: cookie.instanceId ?? "" });
-    const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
-    // Write the marker first: a cookie without it would look like a bookie that has lost nothing.
-    yield* limbo.beginRejoin();
-    yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
-    return undefined;
-  }
-  if (cookie === undefined || (!hasJournal && born !== undefined)) {
+  const found = yield* classify(disk, directory, identity, hasJournal, limbo);
+  if (found.state === "incomplete") {
     const missing = hasJournal
       ? `ledger directory ${identity.ledgerDirectory}`
       : `journal directory ${identity.journalDirectory}`;
     const text = `the ${missing} of bookie ${id} is empty or lacks its file "${hasJournal ? ledgerFiles.cookie : identityName}", but its other directory is in use. Mount the volume, or correct the setting`;
     throw new LogError("wrong-directory", `${text}. ${replaceDiskRemedy}`);
   }
-  const instanceId = cookie.instanceId ?? "";
-  const evidence = yield* readEvidence(metadata, root, id);
-  const unknown = whyUnknown({ id, root, instanceId }, evidence);
-  if (unknown !== undefined || evidence.cookie === undefined)
-    throw new LogError("wrong-cluster", unknown ?? "");
-  return {
-    instanceId,
-    born: yield* checkCookieZxid(ports, directory, identity, { born, known: evidence.cookie }),
-  };
+  if (found.state === "enrolled" || found.state === "salvaged") {
+    const { instanceId, born } = found;
+    const evidence = yield* readEvidence(metadata, root, id);
+    const unknown = whyUnknown({ id, root, instanceId }, evidence);
+    const known = evidence.cookie;
+    if (unknown !== undefined || known === undefined) throw new LogError("wrong-cluster", unknown ?? "");
+    if (found.state === "enrolled")
+      return { instanceId, born: yield* checkCookieZxid(ports, directory, identity, { born, known }) };
+    yield* checkBeforeRejoin(new WatermarkFile(disk, directory), id, known);
+  }
+  const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
+  // Write the marker first: a cookie without it would look like a bookie that has lost nothing.
+  yield* limbo.beginRejoin();
+  yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
+  return undefined;
 }
 
 /** @throws LogError wrong-directory, damaged. */
@@ -143,7 +169,7 @@ export function* finishRejoin(
   // A salvaged bookie has a watermark of its former cookie and journal.
   const file = new WatermarkFile(disk, directory);
   yield* file.open();
-  const lost = { journalIndex: -1, wasLost: true, areFencesChecked: false };
+  const lost = { journalIndex: -1, fences: "lost" } as const;
   if (file.mark !== undefined) yield* file.save({ ...file.mark, zxid, version, writtenAt, ...lost });
   yield* file.close();
   return { instanceId, born: createdIn };
@@ -154,22 +180,14 @@ export function* finishRejoin(
  * afterwards it would delete every ledger that the metadata lacks.
  * @throws LogError wrong-cluster.
  */
-function* checkBeforeRejoin(
-  { disk, metadata }: IdentityPorts,
-  directory: string,
-  expected: { readonly id: BookieId; readonly root: string; readonly instanceId: string },
-): Task<void> {
-  const evidence = yield* readEvidence(metadata, expected.root, expected.id);
-  const unknown = whyUnknown(expected, evidence);
-  if (unknown !== undefined) throw new LogError("wrong-cluster", unknown);
-  const file = new WatermarkFile(disk, directory);
+function* checkBeforeRejoin(file: WatermarkFile, id: BookieId, cookie: Znode): Task<void> {
   yield* file.open();
   yield* file.close();
   const { zxid = 0n } = file.mark ?? {};
   // A cookie that `restorecookie` has recreated was never written.
-  const { modifiedIn = 0n, version = 0 } = evidence.cookie?.stat ?? {};
+  const { modifiedIn, version } = cookie.stat;
   if (modifiedIn >= zxid || version === 0) return;
-  const text = `bookie ${expected.id} was salvaged, and the metadata is older than its entries`;
+  const text = `bookie ${id} was salvaged, and the metadata is older than its entries`;
   const remedy =
     "Switch back to the current metadata. To accept a restore instead, run `dlog bkshell restorecookie`: " +
     "the bookie then deletes the ledgers that the metadata does not know";
@@ -204,7 +222,7 @@ function* checkCookieZxid(
   { disk }: IdentityPorts,
   directory: string,
   identity: BookieIdentity,
-  { born, known }: { readonly born: Uint8Array | undefined; readonly known: Znode },
+  { born, known }: { readonly born: Born; readonly known: Znode },
 ): Task<bigint> {
   const text = born === undefined ? "" : new TextDecoder().decode(born);
   const since = /^\d{1,20}$/.test(text) ? BigInt(text) : undefined;

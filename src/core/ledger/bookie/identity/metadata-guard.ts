@@ -14,7 +14,7 @@ import { saveCookieZxid } from "./identity.ts";
 import { type EnrolledBookie, findUnfenced, isConfirmedByOthers, mayHaveLostCookies } from "./lost-fences.ts";
 import { type Expectation, readEvidence, type Verdict, verifyMetadata } from "./metadata-verdict.ts";
 import { fenceAll, reportOf, type Survey, survey } from "./restore-survey.ts";
-import { noneKept, type Watermark, WatermarkFile } from "./watermark.ts";
+import { type FenceState, noneKept, type Watermark, WatermarkFile } from "./watermark.ts";
 
 /** Interval between writes of the cookie while no new ledger arrives. */
 const idleInterval: Micros = 10 * second;
@@ -24,6 +24,13 @@ const busyInterval: Micros = 100 * millisecond;
 const retryInterval: Micros = second;
 /** Interval between comparisons of all ledgers with restored metadata. */
 const surveyInterval: Micros = 5 * second;
+
+/** What the bookie has published for the operator's decision, and when it last surveyed its ledgers. */
+interface Report {
+  readonly token: string;
+  readonly connection: number;
+  readonly at: Micros;
+}
 
 export interface GuardOptions extends TaskPorts, Pick<Expectation, "id" | "root" | "instanceId" | "born"> {
   readonly metadata: Metadata;
@@ -51,8 +58,6 @@ export interface GuardOptions extends TaskPorts, Pick<Expectation, "id" | "root"
  * lasts until an operator accepts the restore or the current metadata comes back.
  */
 export class MetadataGuard {
-  /** Whether every stored ledger is known to have its fence. Only verified metadata can establish that. */
-  areFencesChecked = false;
   private readonly options: GuardOptions;
   private readonly file: WatermarkFile;
   private readonly records: RestoreRecords;
@@ -64,13 +69,11 @@ export class MetadataGuard {
   private connections = 0;
   /** The connection on which `last` was established. */
   private checkedOn = -1;
-  private surveyed: Survey | undefined;
-  private reported: { readonly token: string; readonly connection: number; readonly at: Micros } | undefined;
+  /** From the first survey of restored metadata until a check has another verdict. */
+  private restore: { survey: Survey; report: Report | undefined } | undefined;
   private highestLedgerId = -1n;
   private highestChosenId = -1n;
-  private wasLost = false;
-  /** Nothing shows a former disk, but other bookies may still reveal a restore. Meanwhile every new ledger is looked up. */
-  private awaitsConfirmation = false;
+  private fences: FenceState = "unchecked";
   /** The journal record that created the newest ledger. */
   private newestLedgerIndex = -1;
   private confirmations: Done<boolean>[] = [];
@@ -117,7 +120,7 @@ export class MetadataGuard {
 
   /** How the ledgers compare with restored metadata, once that is known. */
   get survey(): Survey | undefined {
-    return this.surveyed;
+    return this.restore?.survey;
   }
 
   /** The highest ids that the bookie has ever stored, unless `mayHaveLostFences`. */
@@ -127,7 +130,12 @@ export class MetadataGuard {
 
   /** Whether the bookie may have fenced a ledger of which it has no record. */
   get mayHaveLostFences(): boolean {
-    return this.wasLost || !this.areFencesChecked || this.awaitsConfirmation;
+    return this.fences !== "intact";
+  }
+
+  /** Whether every stored ledger is known to have its fence. */
+  get areFencesChecked(): boolean {
+    return this.fences !== "unchecked" && this.fences !== "lost";
   }
 
   get enrolled(): EnrolledBookie {
@@ -150,8 +158,7 @@ export class MetadataGuard {
     }
     this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
     this.highestChosenId = this.file.mark?.highestChosenId ?? -1n;
-    this.wasLost = this.file.mark?.wasLost ?? lastIndex >= 0;
-    this.areFencesChecked = this.file.mark?.areFencesChecked ?? false;
+    this.fences = this.file.mark?.fences ?? (lastIndex >= 0 ? "lost" : "unchecked");
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
     yield* this.checkFences();
@@ -165,11 +172,12 @@ export class MetadataGuard {
    * disk, and after a salvage, an upgrade or `restorecookie`.
    */
   private *checkFences(): Task<void> {
-    if ((this.areFencesChecked && !this.awaitsConfirmation) || this.last.state !== "verified") return;
+    const { fences } = this;
+    if (fences === "intact" || fences === "refenced" || this.last.state !== "verified") return;
     const { store, ledgers } = this.options;
     // In this order: a bookie that has detected a restore reports it before it confirms the metadata again.
-    const isConfirmed = this.wasLost || (yield* isConfirmedByOthers(ledgers, this.enrolled));
-    const wasLost = this.wasLost || (yield* mayHaveLostCookies(ledgers));
+    const isConfirmed = fences === "lost" || (yield* isConfirmedByOthers(ledgers, this.enrolled));
+    const wasLost = fences === "lost" || (yield* mayHaveLostCookies(ledgers));
     const unfenced = wasLost ? yield* findUnfenced(store, ledgers, this.enrolled) : [];
     this.checkRunning();
     if (!this.isCurrent) {
@@ -178,9 +186,7 @@ export class MetadataGuard {
       return yield* this.checkFences();
     }
     yield* fenceAll(store, unfenced);
-    this.wasLost = wasLost;
-    this.areFencesChecked = true;
-    this.awaitsConfirmation = !wasLost && !isConfirmed;
+    this.fences = wasLost ? "refenced" : isConfirmed ? "intact" : "unconfirmed";
     if (wasLost) this.options.fencesRestored(unfenced.length);
   }
 
@@ -250,13 +256,12 @@ export class MetadataGuard {
     }
     // `restorecookie` admits a disk that lacks the fences of its successor.
     if (this.last.state === "restored" && this.last.cookie.stat.createdIn !== this.born)
-      this.areFencesChecked = false;
-    const wasReported = this.last.state !== "restored" && this.surveyed !== undefined;
+      this.fences = this.fences === "lost" || this.fences === "refenced" ? "lost" : "unchecked";
+    const wasReported = this.last.state !== "restored" && this.restore !== undefined;
     this.options.checked();
     if (!wasReported) return;
     if (this.last.state === "verified") yield* this.records.withdraw(id);
-    this.surveyed = undefined;
-    this.reported = undefined;
+    this.restore = undefined;
   }
 
   private *advance(cookie: Znode): Task<void> {
@@ -281,23 +286,12 @@ export class MetadataGuard {
     yield* file.save(this.markOf(stat, highestLedgerId));
   }
 
-  private markOf({ modifiedIn, version, modifiedAt }: ZnodeStat, highestLedgerId: bigint): Watermark {
+  private markOf(cookie: ZnodeStat, highestLedgerId: bigint): Watermark {
+    const { modifiedIn: zxid, version, modifiedAt: writtenAt } = cookie;
     const { layout } = this.options.ledgers;
     const journalIndex = this.options.store.journal.durable;
-    const { highestChosenId, wasLost } = this;
-    // A restart then repeats the check.
-    const areFencesChecked = this.areFencesChecked && !this.awaitsConfirmation;
-    return {
-      zxid: modifiedIn,
-      version,
-      writtenAt: modifiedAt,
-      highestLedgerId,
-      highestChosenId,
-      wasLost,
-      areFencesChecked,
-      layout,
-      journalIndex,
-    };
+    const { highestChosenId, fences } = this;
+    return { zxid, version, writtenAt, highestLedgerId, highestChosenId, fences, layout, journalIndex };
   }
 
   /** Reports to the operator, and applies the decision once there is one. */
@@ -306,7 +300,7 @@ export class MetadataGuard {
     const { mark } = this.file;
     const connection = this.checkedOn;
     const decision = yield* this.records.decisionFor(id);
-    const { reported } = this;
+    const reported = this.restore?.report;
     const isReported = reported?.connection === connection;
     if (isReported && decision?.token !== reported.token && clock.monotonic() < reported.at + surveyInterval)
       return;
@@ -317,7 +311,7 @@ export class MetadataGuard {
       if (connection !== this.connections)
         throw new LogError("unavailable", "the metadata connection changed");
     });
-    this.surveyed = found;
+    this.restore = { survey: found, report: reported };
     // A decision does not cover reused ids that the operator has not seen.
     // Without a watermark it covers only this process, or a decision in a backup would apply again.
     const since = mark?.writtenAt ?? this.createdAt;
@@ -325,7 +319,7 @@ export class MetadataGuard {
     if (decision?.token !== token) {
       const isSame = isReported && reported.token === token;
       if (!isSame) yield* this.records.publish(id, reportOf(found, token, this.highestLedgerId));
-      this.reported = { token, connection, at: clock.monotonic() };
+      this.restore.report = { token, connection, at: clock.monotonic() };
       return;
     }
     // The restore has dropped the records of their ids, so a new ledger could inherit their entries.

@@ -15,6 +15,16 @@ const formatVersion = 1;
 const headBytes = 512;
 const textBytesMax = 128;
 
+/**
+ * What a bookie knows about the fences that it has acknowledged. docs/architecture/ledgers.md has the transitions.
+ * - `unchecked`: it may have had another disk, and only verified metadata can tell.
+ * - `unconfirmed`: nothing shows a former disk, but other bookies may still reveal a restore. It is saved as `unchecked`.
+ * - `intact`: it has a record of every fence, so it needs no metadata for a new ledger.
+ * - `lost`: it has lost its watermark or its data, so a stored ledger may lack its fence.
+ * - `refenced`: the stored ledgers have their fences again. It may have fenced any other id, so it never becomes `intact`.
+ */
+export type FenceState = "unchecked" | "unconfirmed" | "intact" | "lost" | "refenced";
+
 /** The latest state of the metadata that a bookie has seen: its own last write to its cookie. */
 export interface Watermark {
   readonly zxid: bigint;
@@ -26,10 +36,7 @@ export interface Watermark {
   readonly highestLedgerId: bigint;
   /** The highest id above `counterIdMax` that it may have stored; -1 for none. */
   readonly highestChosenId: bigint;
-  /** The bookie may have fenced any id: it has lost its watermark or its data, or may have had another disk. */
-  readonly wasLost: boolean;
-  /** `wasLost` accounts for former disks, and no stored ledger lacks a fence that the bookie has lost. */
-  readonly areFencesChecked: boolean;
+  readonly fences: FenceState;
   readonly layout: string;
   /** The journal was synced up to this record, so a shorter one is an old copy. */
   readonly journalIndex: number;
@@ -116,17 +123,8 @@ export function* readWatermark(
   return { mark: decodeMark(new ByteReader(head)), kept: decodeKept(new ByteReader(tail)) };
 }
 
-function encodeMark({
-  zxid,
-  version,
-  writtenAt,
-  highestLedgerId,
-  highestChosenId,
-  wasLost,
-  areFencesChecked,
-  layout,
-  journalIndex,
-}: Watermark): Uint8Array {
+function encodeMark(mark: Watermark): Uint8Array {
+  const { zxid, version, writtenAt, highestLedgerId, highestChosenId, fences, layout, journalIndex } = mark;
   const w = new ByteWriter().u32(magic).u32(formatVersion);
   putId(w, zxid);
   putId(w, highestLedgerId);
@@ -135,10 +133,10 @@ function encodeMark({
     .u64(journalIndex + 1)
     .bytes(new TextEncoder().encode(layout))
     // Version 0.3 writes zeros from here on, and ignores them.
-    .u8(wasLost ? 1 : 0);
+    .u8(Number(fences === "lost" || fences === "refenced"));
   putId(w, highestChosenId);
   // Versions up to 0.5 write a zero here, so the check is repeated after a rollback.
-  w.u8(areFencesChecked ? 1 : 0);
+  w.u8(Number(fences === "intact" || fences === "refenced"));
   const head = new Uint8Array(headBytes);
   head.set(w.finish());
   return sealed(head);
@@ -150,20 +148,11 @@ function decodeMark(r: ByteReader): Watermark {
   const [zxid, highestLedgerId] = [getId(r), getId(r)];
   const [version, writtenAt, journalIndex] = [r.u32(), r.u64(), r.u64() - 1];
   const layout = new TextDecoder().decode(r.bytes(textBytesMax));
-  const [wasLost, chosenId, areFencesChecked] = [r.u8() !== 0, getId(r), r.u8() !== 0];
+  const [isLost, chosenId, isChecked] = [r.u8() !== 0, getId(r), r.u8() !== 0];
+  const fences = isLost ? (isChecked ? "refenced" : "lost") : isChecked ? "intact" : "unchecked";
   // Version 0.3 keeps no record of these ids, so it may have stored any.
   const highestChosenId = chosenId === 0n ? ledgerIdMax : chosenId;
-  return {
-    zxid,
-    highestLedgerId,
-    highestChosenId,
-    version,
-    writtenAt,
-    journalIndex,
-    layout,
-    wasLost,
-    areFencesChecked,
-  };
+  return { zxid, highestLedgerId, highestChosenId, version, writtenAt, journalIndex, layout, fences };
 }
 
 function encodeKept({ token, ids }: KeptLedgers): Uint8Array {

@@ -28,8 +28,9 @@ export class OldWatermarks implements BookieObserver {
     if (mark === undefined) return;
     monitor.wasUpgraded = true;
     this.fault.struck(machine);
-    // Release 0.5 did set `wasLost` for a missing watermark.
-    yield* file.save({ ...mark, wasLost: mark.wasLost && !monitor.hadFormerDisk, areFencesChecked: false });
+    // Release 0.5 did record the loss of a watermark.
+    const isLost = (mark.fences === "lost" || mark.fences === "refenced") && !monitor.hadFormerDisk;
+    yield* file.save({ ...mark, fences: isLost ? "lost" : "unchecked" });
     yield* file.close();
   }
 }
