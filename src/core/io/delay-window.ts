@@ -49,7 +49,7 @@ const emptyPeriod = (): Period => ({
 /**
  * Bounds a queue by its delay. It measures the rate and latency of completions, and allows as many bytes in flight as
  * complete within the target latency. Its owner keeps the other requests where they can still be withdrawn, and its own
- * limits in bytes still apply. docs/architecture/overload.md explains the rules.
+ * limits in bytes still apply. docs/architecture/overload.md has the transitions of its states.
  */
 export class DelayWindow {
   /** The sum over the tickets that are neither completed nor abandoned. */
@@ -63,25 +63,32 @@ export class DelayWindow {
   private current = emptyPeriod();
   private previous = emptyPeriod();
   private periodStart: Micros = 0;
-  /** The latency without a queue. Any request lowers it; only one that was alone in flight raises it. */
-  private baseLatency: Micros = Number.POSITIVE_INFINITY;
+  /**
+   * - `growing`: no queue has formed, so the best sample is the rate, and the window is at least its initial size.
+   * - `steady`: requests have exceeded the target latency behind others. The best sample would overstate the rate.
+   */
+  private phase: "growing" | "steady" = "growing";
+  /**
+   * - `unknown`: no request has completed, so the path counts as far.
+   * - `known`: any request lowers `baseLatency`; only one that was alone in flight raises it.
+   * - `probing`: a full window hides it, so only one request may be in flight, until one has measured it.
+   */
+  private base: "unknown" | "known" | "probing" = "unknown";
+  /** The latency without a queue, and when a request last completed that was alone in flight. */
+  private baseLatency: Micros = 0;
   private baseMeasuredAt: Micros = Number.NEGATIVE_INFINITY;
   /** The last completion after which the base latency was short. */
   private shortBaseAt: Micros = Number.NEGATIVE_INFINITY;
-  /** Requests have exceeded the target latency behind others, so the window may fall below `initialBytes`. */
-  private hasQueued = false;
-  /** Only one request may be in flight, until one has measured the base latency. */
-  private isProbing = false;
   private overloadedUntil: Micros = Number.NEGATIVE_INFINITY;
 
   /** Whether another request of any size may be sent. It is always true while nothing is in flight. */
   get hasRoom(): boolean {
-    return this.isProbing ? this.inFlightBytes === 0 : this.inFlightBytes < this.windowBytes;
+    return this.base === "probing" ? this.inFlightBytes === 0 : this.inFlightBytes < this.windowBytes;
   }
 
   get windowBytes(): number {
     const unprovenBytes = this.isNear ? quickInitialBytes : initialBytes;
-    return Math.max(this.hasQueued ? bytesMin : unprovenBytes, this.rate * this.targetLatency);
+    return Math.max(this.phase === "steady" ? bytesMin : unprovenBytes, this.rate * this.targetLatency);
   }
 
   /** @param bytes at least 1; usually the payload and `requestOverheadBytes`. */
@@ -107,12 +114,11 @@ export class DelayWindow {
     const completedMeanwhile = this.completedBytes - ticket.completedBytes;
     const wasAlone =
       ticket.bytesAhead === 0 && this.inFlightBytes === 0 && completedMeanwhile === ticket.bytes;
-    if (wasAlone || latency < this.baseLatency) this.baseLatency = latency;
+    const isFirst = this.base === "unknown";
+    if (wasAlone || isFirst || latency < this.baseLatency) this.baseLatency = latency;
+    if (wasAlone || isFirst) this.base = "known";
+    if (wasAlone) this.baseMeasuredAt = now;
     if (!this.hasSlowBase) this.shortBaseAt = now;
-    if (wasAlone) {
-      this.baseMeasuredAt = now;
-      this.isProbing = false;
-    }
     if (now - this.periodStart >= 2 * this.targetLatency) {
       this.previous = this.current;
       this.current = emptyPeriod();
@@ -122,8 +128,8 @@ export class DelayWindow {
     if (rate > this.current.rateMax) this.current.rateMax = rate;
     if (latency < this.current.latencyMin) this.current.latencyMin = latency;
     if (latency > this.current.latencyMax) this.current.latencyMax = latency;
-    if (ticket.bytesAhead >= bytesMin && this.standingLatency > this.targetLatency) this.hasQueued = true;
-    if (wasFull && this.doubtsBaseLatency(now)) this.isProbing = true;
+    if (ticket.bytesAhead >= bytesMin && this.standingLatency > this.targetLatency) this.phase = "steady";
+    if (wasFull && this.doubtsBaseLatency(now)) this.base = "probing";
   }
 
   /** The request was refused or lost, so its latency shows nothing. */
@@ -180,7 +186,7 @@ export class DelayWindow {
 
   /** While the path is not known to be full, its best sample lets the window grow quickly. */
   private get rate(): number {
-    if (this.hasQueued || this.isOverloaded(this.completedAt)) return this.averageRate;
+    if (this.phase === "steady" || this.isOverloaded(this.completedAt)) return this.averageRate;
     return Math.max(this.current.rateMax, this.previous.rateMax);
   }
 
@@ -196,9 +202,8 @@ export class DelayWindow {
     return Number.isFinite(latency) ? latency : 0;
   }
 
-  /** Also while it is unknown. */
   private get hasSlowBase(): boolean {
-    return 1.5 * this.baseLatency > queueingDelay;
+    return this.base === "unknown" || 1.5 * this.baseLatency > queueingDelay;
   }
 
   private get isNear(): boolean {
@@ -210,8 +215,7 @@ export class DelayWindow {
    * to grow quickly. A near path gets no margin, which would multiply the backlog of other senders.
    */
   private get targetLatency(): Micros {
-    const base = Number.isFinite(this.baseLatency) ? this.baseLatency : 0;
-    return base + Math.max(queueingDelay, (this.isNear ? 1 : 1.5) * base);
+    return this.baseLatency + Math.max(queueingDelay, (this.isNear ? 1 : 1.5) * this.baseLatency);
   }
 
   /**
@@ -228,6 +232,6 @@ export class DelayWindow {
   private forgetRate(): void {
     this.current = emptyPeriod();
     this.previous = emptyPeriod();
-    this.hasQueued = false;
+    this.phase = "growing";
   }
 }
