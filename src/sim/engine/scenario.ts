@@ -267,6 +267,8 @@ export interface RunOptions {
   readonly overrides?: Readonly<Record<string, string>>;
   /** False disables core's assertions during the run. */
   readonly assertions?: boolean;
+  /** If it returns true, the run continues, so that the violation does not hide those of other checkers. */
+  readonly ignoresViolation?: (violation: Violation) => boolean;
   /** Receives every trace event. */
   readonly listener?: (event: TimedTraceEvent) => void;
   /** "record" returns the decisions in the result. A list is replayed instead of making random decisions. */

@@ -38,7 +38,10 @@ export class Simulation {
   readonly world: World<FaultSettings>;
   /** The first violation ends the run. */
   readonly report: Report = {
-    fail: (violation) => this.end(violation.kind === "liveness" ? "liveness" : "safety", violation),
+    fail: (violation) => {
+      if (this.options.ignoresViolation?.(violation)) return;
+      this.end(violation.kind === "liveness" ? "liveness" : "safety", violation);
+    },
   };
   /** Called inside the turn that violates a property. */
   onViolation: (() => void) | undefined;
@@ -229,7 +232,7 @@ export class Simulation {
     } while (this.now < deadline);
     if (waiting === undefined) return;
     const message = "the service did not quiesce after all faults ended";
-    this.end("liveness", { checker: "service-quiesces", message, explanation: waiting });
+    this.report.fail({ checker: "service-quiesces", kind: "liveness", message, explanation: waiting });
   }
 
   private end(
