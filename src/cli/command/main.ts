@@ -1,4 +1,4 @@
-import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { exitCodes, internalErrorLabel } from "../../prod/platform/process/exit-codes.ts";
 import { guardTerminal } from "../../prod/platform/process/terminal.ts";
 import { dropUnset } from "../../prod/runtime/config/environment.ts";
 import { onRotateSignal } from "../../prod/runtime/logging/rotate-signals.ts";
@@ -17,7 +17,9 @@ export async function runMain(table: CommandTable): Promise<void> {
   const crash = (error: unknown): never => {
     const unwritten = outputErrorOf(error);
     if (unwritten !== undefined) exitOnOutputError(unwritten);
-    process.stderr.write(`${table.name}: internal error: ${error instanceof Error ? error.stack : error}\n`);
+    process.stderr.write(
+      `${table.name}: ${internalErrorLabel}: ${error instanceof Error ? error.stack : error}\n`,
+    );
     process.exit(command?.crashExitCode ?? exitCodes.internal);
   };
   process.on("uncaughtException", crash);

@@ -18,6 +18,21 @@ export interface ObjectEvent {
   readonly isHandOver?: boolean;
 }
 
+/** The actions on which the simulator's models depend. Emit them with `satisfies`, and compare them with `hasAction`. */
+export type ObservedAction =
+  | "cannot delete the unused"
+  | "has re-replicated a fragment of"
+  | "recovers the abandoned"
+  | "releases"
+  | "releases the idle"
+  | "starts"
+  | "starts to read"
+  | "starts to take over";
+
+export function hasAction({ action }: ObjectEvent, ...actions: readonly ObservedAction[]): boolean {
+  return actions.some((one) => one === action);
+}
+
 /** Receives a service's events. The port is optional, and no protocol depends on it. */
 export interface Events {
   emit(event: ObjectEvent): void;

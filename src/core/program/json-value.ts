@@ -5,6 +5,7 @@ const valueDepthMax = jsonDepthMax + 500;
 /** How much of a path a message shows. */
 const shownStepsMax = 8;
 const shownStepCharsMax = 100;
+export const jsonValueRemedy = "Use only null, booleans, finite numbers, strings, arrays and plain objects";
 
 type Fields = { [key: string]: unknown };
 
@@ -23,7 +24,7 @@ export class NotJson extends TypeError {
         typeof step === "string" && /^[a-z_$][\w$]*$/i.test(step) ? `.${step}` : `[${JSON.stringify(step)}]`,
       );
     const rest = this.steps.length > shownStepsMax ? "..." : "";
-    return `${root}${path.join("")}${rest} is ${this.message}, which JSON does not preserve. Use only null, booleans, finite numbers, strings, arrays and plain objects`;
+    return `${root}${path.join("")}${rest} is ${this.message}, which JSON does not preserve. ${jsonValueRemedy}`;
   }
 }
 

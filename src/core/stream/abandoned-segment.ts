@@ -1,5 +1,6 @@
 import type { Task } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
+import type { ObservedAction } from "../io/events.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import { otherOwnerOf } from "./next-ledger.ts";
 import { openLedger, type StreamPorts } from "./stream-ports.ts";
@@ -36,7 +37,11 @@ export class AbandonedSegment {
     if (!this.isAwaited() || (yield* ports.store.isLocked(stream))) return;
     if ((yield* otherOwnerOf(ports, stream, ledgerId)) !== undefined) return;
     const about = [`ledger ${ledgerId}`, `stream ${stream}`];
-    ports.events?.emit({ action: "recovers the abandoned", about, isHandOver: true });
+    ports.events?.emit({
+      action: "recovers the abandoned" satisfies ObservedAction,
+      about,
+      isHandOver: true,
+    });
     (yield* openLedger(ports, ledgerId, true)).close();
   }
 

@@ -1,4 +1,5 @@
 import { type Task, wait } from "../base/task.ts";
+import type { ObservedAction } from "../io/events.ts";
 import { asFault } from "../io/faults.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
@@ -69,7 +70,7 @@ function* removeOwnLedger(ports: StreamPorts, stream: string, segment: Segment):
   } catch (fault) {
     // The caller must learn that it has lost the stream, not why the deletion failed.
     const [about, values] = [aboutLedger(stream, ledgerId), { fault: asFault(fault).code }];
-    ports.events?.emit({ action: "cannot delete the unused", about, values });
+    ports.events?.emit({ action: "cannot delete the unused" satisfies ObservedAction, about, values });
   }
 }
 

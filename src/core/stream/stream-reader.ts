@@ -1,5 +1,6 @@
 import { type Task, wait } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
+import type { ObservedAction } from "../io/events.ts";
 import type { Watch } from "../io/metadata.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
@@ -275,7 +276,7 @@ export class StreamReader {
     if (this.begin !== undefined) yield* this.seek(this.begin, all);
     if (this.begin !== undefined)
       this.ports.events?.emit({
-        action: "starts to read",
+        action: "starts to read" satisfies ObservedAction,
         about: [`stream ${this.stream}`],
         values: { ...this.from, follow: this.follow },
       });

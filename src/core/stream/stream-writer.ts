@@ -1,6 +1,7 @@
 import { assert } from "../base/assert.ts";
 import { type Done, runTask, type Task, wait } from "../base/task.ts";
 import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
+import type { ObservedAction } from "../io/events.ts";
 import { isShutdown } from "../io/faults.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
@@ -330,7 +331,7 @@ export class StreamWriter {
     const segments = yield* startSegment(this.ports, this.stream, segment, this.counters);
     this.counters = { ...this.counters, segments };
     this.ports.events?.emit({
-      action: "starts",
+      action: "starts" satisfies ObservedAction,
       about: aboutSegment(this.stream, segment),
       isHandOver: true,
     });

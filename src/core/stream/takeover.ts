@@ -1,5 +1,6 @@
 import { type Task, wait } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
+import type { ObservedAction } from "../io/events.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
@@ -73,7 +74,7 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
   refuseLegacyNames(stream, inProgress);
   const values = { lastSegment: found.segments.last };
   ports.events?.emit({
-    action: "starts to take over",
+    action: "starts to take over" satisfies ObservedAction,
     about: [`stream ${stream}`],
     values,
     isHandOver: true,

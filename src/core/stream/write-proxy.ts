@@ -3,6 +3,7 @@ import { type Done, runSteps, runTask, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import { requestOverheadBytes } from "../io/delay-window.ts";
+import type { ObservedAction } from "../io/events.ts";
 import { pause } from "../io/pause.ts";
 import { isFatal } from "../wire/containment.ts";
 import type { Dlsn } from "./dlsn.ts";
@@ -278,7 +279,7 @@ export class WriteProxy {
     if (owned?.writer === undefined) return;
     const releasing: Owned = { ...owned, writer: undefined, waiting: [] };
     this.owned.set(stream, releasing);
-    const action = isIdle ? "releases the idle" : "releases";
+    const action: ObservedAction = isIdle ? "releases the idle" : "releases";
     this.options.ports.events?.emit({ action, about: [`stream ${stream}`], isHandOver: !isIdle });
     releasing.onReleased = () => {
       this.owned.delete(stream);

@@ -39,6 +39,9 @@ import { EntryStore } from "./store/entry-store.ts";
 import type { CorruptData } from "./store/findings.ts";
 import { EntryLogScrubber, type ScrubLimits } from "./store/scrubber.ts";
 
+/** The start of `metadataProblem` if the metadata is foreign. */
+export const foreignMetadataProblem = "Refusing writes and deleting nothing";
+
 export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly listen: Address;
   readonly service: BookieService;
@@ -181,7 +184,7 @@ export class BookieNode {
   private describeVerdict(): string | undefined {
     const verdict = this.guard?.verdict;
     if (verdict === undefined || verdict.state === "verified") return undefined;
-    if (verdict.state === "foreign") return `Refusing writes and deleting nothing: ${verdict.reason}`;
+    if (verdict.state === "foreign") return `${foreignMetadataProblem}: ${verdict.reason}`;
     const remedy = "Switch back to the current metadata, or run `dlog bkshell acceptrestore`";
     return `Refusing new ledgers and deleting nothing: ${verdict.reason}. ${remedy}`;
   }

@@ -1,5 +1,6 @@
 import type { Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
+import type { ObservedAction } from "../../io/events.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { pause } from "../../io/pause.ts";
 import { type ClientContext, isClosed, type LedgerKeys } from "../client/context.ts";
@@ -360,7 +361,7 @@ class LedgerRepair {
     yield* readBack(this.context, ledger, share, replacement);
     this.copied += copied;
     this.context.events?.emit(
-      handOverEvent("has re-replicated a fragment of", ledgerId, {
+      handOverEvent("has re-replicated a fragment of" satisfies ObservedAction, ledgerId, {
         first: share.first,
         last: share.last,
         lost: ensemble[share.index] ?? "",

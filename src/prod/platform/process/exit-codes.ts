@@ -42,3 +42,6 @@ export function exitCodeOf(error: LogError): number {
       return exitCodes.internal;
   }
 }
+
+/** Marks the report of a bug in a log or on standard error. */
+export const internalErrorLabel = "internal error";

@@ -1,4 +1,5 @@
 import type { Logger } from "pino";
+import { internalErrorLabel } from "../process/exit-codes.ts";
 
 /** Receives an exception that failed only one request. @param where names the protocol and the client. */
 export type Contained = (error: unknown, where: string) => void;
@@ -16,7 +17,7 @@ export function logContained(logger?: Pick<Logger, "error">): Contained {
       return;
     }
     const more = skipped === 0 ? "" : ` (${skipped} more since the last report)`;
-    const text = `A request failed with an internal error (${where})${more}. The server continues; please report this bug.`;
+    const text = `A request failed with an ${internalErrorLabel} (${where})${more}. The server continues; please report this bug.`;
     loggedAtMs = performance.now();
     skipped = 0;
     if (logger !== undefined) logger.error({ err: error }, text);

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "pino";
-import { exitCodes } from "../../platform/process/exit-codes.ts";
+import { exitCodes, internalErrorLabel } from "../../platform/process/exit-codes.ts";
 import { stopMessage } from "../../platform/process/platform.ts";
 import { LogFile, logFileVariable } from "../logging/log-file.ts";
 import { makeLogger } from "../logging/logging.ts";
@@ -91,7 +91,7 @@ function openLog(level: string): { readonly logger: Logger; readonly logFile: Lo
   process.removeAllListeners("uncaughtException");
   process.on("uncaughtException", (error: unknown) => {
     const message = error instanceof Error ? error.message : String(error);
-    logger.fatal({ err: error }, `stopped by an internal error: ${message}`);
+    logger.fatal({ err: error }, `stopped by an ${internalErrorLabel}: ${message}`);
     process.exit(exitCodes.internal);
   });
   onRotateSignal((signal) => {

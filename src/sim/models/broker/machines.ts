@@ -11,6 +11,7 @@ import type { Group } from "../../../core/node/group.ts";
 import { InProcessNetwork } from "../../../core/node/peers/in-process-network.ts";
 import { keptBacklogFormatVersion } from "../../../core/storage/format/format.ts";
 import { worldDice } from "../../engine/dice.ts";
+import { observe } from "../../engine/hook.ts";
 import type { Role, ServiceWorld } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
 import type { GroupService } from "../log/cluster.ts";
@@ -141,12 +142,11 @@ export function brokerRole({
         },
         operation: { ...defaultOperationSettings, expiresUnfinished: setup.expiresUnfinished },
         diskShortage: () => (isOverDiskLimit() ? "it exceeds its limit" : undefined),
-        warn: (text) => {
-          if (/^(Rebuilding|Cannot write the message index)/.test(text)) accidents.reported(spec.node);
-        },
+        warn: () => undefined,
         connectionsMax,
         about: () => ({ messages: String(service.broker.messages), rate: service.broker.rates.taken }),
       });
+      observe(service.state.index, "warn", () => accidents.reported(spec.node));
       service.state.imported = imported && (() => imported.snapshot);
       const replica = monitor.attach(service);
       const checkIndexFiles = accidents.watch(spec.node, history.base, replica);

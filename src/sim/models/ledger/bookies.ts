@@ -7,7 +7,11 @@ import { drain } from "../../../core/io/drain.ts";
 import { isMetadataFault, type Metadata, MetadataFault } from "../../../core/io/metadata.ts";
 import { TaskHealth } from "../../../core/io/task-health.ts";
 import type { WireNetwork } from "../../../core/io/wire.ts";
-import { type BookieEvents, BookieNode } from "../../../core/ledger/bookie/bookie-node.ts";
+import {
+  type BookieEvents,
+  BookieNode,
+  foreignMetadataProblem,
+} from "../../../core/ledger/bookie/bookie-node.ts";
 import type { BookieDirectories } from "../../../core/ledger/bookie/identity/directories.ts";
 import { type BookieLimits, defaultBookieLimits } from "../../../core/ledger/bookie/limits.ts";
 import type { SalvageOptions, SalvagePorts } from "../../../core/ledger/bookie/salvage/salvage.ts";
@@ -265,7 +269,11 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
       mayFailReads: hadError || this.hasFailed || this.isStopping || this.isCorrupt,
       hasFailed: this.hasFailed,
       metadata:
-        problem === undefined ? "verified" : problem.startsWith("Refusing writes") ? "foreign" : "restored",
+        problem === undefined
+          ? "verified"
+          : problem.startsWith(foreignMetadataProblem)
+            ? "foreign"
+            : "restored",
       isInLimbo: request !== undefined && "ledgerId" in request && node.limbo.all.has(request.ledgerId),
       hasLookupFailed: this.lookupFailedAt === this.cluster.world.now(),
       isOverloaded:

@@ -1,6 +1,6 @@
 import { type Task, wait } from "../../../core/base/task.ts";
 import { millisecond, second } from "../../../core/base/units.ts";
-import type { Events } from "../../../core/io/events.ts";
+import { type Events, hasAction } from "../../../core/io/events.ts";
 import type { Ledgers } from "../../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import { ledgerPath } from "../../../core/ledger/metadata/ledger-path.ts";
@@ -63,7 +63,7 @@ export class DirectWriters {
     const events: Events = {
       emit: (event) => {
         process.events.emit(event);
-        if (end === "abort" && event.action === "starts")
+        if (end === "abort" && hasAction(event, "starts"))
           clock.at(clock.monotonic() + process.draw(millisecond), () => ledgers.close());
       },
     };

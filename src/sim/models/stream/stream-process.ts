@@ -1,7 +1,7 @@
 import { runSteps, type Task, wait } from "../../../core/base/task.ts";
 import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { Clock } from "../../../core/io/clock.ts";
-import type { Events } from "../../../core/io/events.ts";
+import { type Events, hasAction } from "../../../core/io/events.ts";
 import type { Metadata } from "../../../core/io/metadata.ts";
 import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
 import type { Ledgers } from "../../../core/ledger/client/ledgers.ts";
@@ -86,11 +86,14 @@ export class StreamProcess implements StreamPorts {
     this.events = {
       emit: (event) => {
         host.events.emit(event);
-        if (event.action === "cannot delete the unused")
+        if (hasAction(event, "cannot delete the unused"))
           run.models.refusedWriters.delete(BigInt(event.about[0]?.slice("ledger ".length) ?? ""));
-        if (event.action.startsWith("releases"))
-          this.onRelease(event.about[0]?.slice("stream ".length) ?? "", event.action === "releases the idle");
-        if (event.action !== "starts to take over" && event.action !== "recovers the abandoned") return;
+        if (hasAction(event, "releases", "releases the idle"))
+          this.onRelease(
+            event.about[0]?.slice("stream ".length) ?? "",
+            hasAction(event, "releases the idle"),
+          );
+        if (!hasAction(event, "starts to take over", "recovers the abandoned")) return;
         this.takeovers += 1;
         const model = run.models.streams.get(event.about.at(-1)?.slice("stream ".length) ?? "");
         if (model === undefined) return;

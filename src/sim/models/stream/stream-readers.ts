@@ -1,6 +1,6 @@
 import type { Task } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
-import type { Events } from "../../../core/io/events.ts";
+import { type Events, hasAction } from "../../../core/io/events.ts";
 import { type Dlsn, dlsnOfText, dlsnText, encodeDlsn } from "../../../core/stream/dlsn.ts";
 import { type ReadFrom, StreamReader } from "../../../core/stream/stream-reader.ts";
 import type { ScanFrom } from "../../../core/stream/stream-scan.ts";
@@ -65,17 +65,15 @@ export class CheckedReader {
     const startedAt = world.now();
     const events: Events = {
       emit: (event) => {
-        if (event.action === "starts to read") this.check.positioned();
-        const isLocked = (models.lockedSince.get(model.name) ?? startedAt) < startedAt;
-        if (event.action === "recovers the abandoned" && isLocked)
-          model.fail("owner-holds-the-lock", `${this.check.description} fences a writer that has the lock`);
-        if (event.action === "recovers the abandoned" && !recover)
-          model.fail(
-            "readers-agree",
-            `${this.check.description} recovers a ledger, although it must only read`,
-          );
-        if (event.action === "recovers the abandoned")
-          this.ports.checkRecovery(model, this.check.description, event.about[0]);
+        if (hasAction(event, "starts to read")) this.check.positioned();
+        if (hasAction(event, "recovers the abandoned")) {
+          const { description } = this.check;
+          if ((models.lockedSince.get(model.name) ?? startedAt) < startedAt)
+            model.fail("owner-holds-the-lock", `${description} fences a writer that has the lock`);
+          if (!recover)
+            model.fail("readers-agree", `${description} recovers a ledger, although it must only read`);
+          this.ports.checkRecovery(model, description, event.about[0]);
+        }
         process.events.emit(event);
       },
     };

@@ -51,6 +51,8 @@ function find(metadata: Metadata, path: string): Task<Znode | undefined> {
   return unlessMissing<Znode>((done) => metadata.get(path, done));
 }
 
+/** Part of the reason if the metadata lacks the cookie. The simulator recognizes a decommissioned bookie by it. */
+export const noValidCookie = "no valid cookie";
 const checkServers = "Check zkServers, zkLedgersRootPath and the data directory of the metadata servers";
 const restoreCookieRemedy =
   "To use this disk as it is, run `dlog bkshell restorecookie` with this bookie's configuration";
@@ -70,7 +72,7 @@ export function whyUnknown(
   const { cookie } = found;
   if (cookie === undefined || attempt(() => decodeCookie(cookie.data).bookieHost) !== id)
     return (
-      `the cluster at ${root} has no valid cookie for bookie ${id}: the bookie was decommissioned, or the metadata was restored from a backup ` +
+      `the cluster at ${root} has ${noValidCookie} for bookie ${id}: the bookie was decommissioned, or the metadata was restored from a backup ` +
       `that is older than this bookie. After a decommission, stop the bookie; \`dlog bkshell bookieformat\` erases it. ${restoreCookieRemedy}`
     );
   return undefined;

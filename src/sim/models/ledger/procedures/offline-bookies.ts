@@ -2,6 +2,7 @@ import type { Task } from "../../../../core/base/task.ts";
 import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import { pause } from "../../../../core/io/pause.ts";
+import { noValidCookie } from "../../../../core/ledger/bookie/identity/metadata-verdict.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
@@ -37,7 +38,7 @@ export class OfflineBookies implements BookieObserver {
   }
 
   refused({ monitor }: BookieProcess, error: Error): boolean {
-    return monitor.isLeaving && error.message.includes("no valid cookie");
+    return monitor.isLeaving && error.message.includes(noValidCookie);
   }
 
   /** Cuts the bookie's power, so its disk has no unsynced data. It stays offline until `release`. */

@@ -1,11 +1,12 @@
 import { runTask, type Task, wait } from "../../../../core/base/task.ts";
 import { type Micros, second } from "../../../../core/base/units.ts";
-import type { ObjectEvent } from "../../../../core/io/events.ts";
+import { hasAction, type ObjectEvent } from "../../../../core/io/events.ts";
 import { MetadataFault } from "../../../../core/io/metadata.ts";
 import { pause } from "../../../../core/io/pause.ts";
 import type { WireNetwork } from "../../../../core/io/wire.ts";
 import { enrolledBookies } from "../../../../core/ledger/admin/cookies.ts";
 import { decommission } from "../../../../core/ledger/admin/decommission.ts";
+import { noValidCookie } from "../../../../core/ledger/bookie/identity/metadata-verdict.ts";
 import { Bookies } from "../../../../core/ledger/client/bookies.ts";
 import type { ClientContext } from "../../../../core/ledger/client/context.ts";
 import { LedgerFault } from "../../../../core/ledger/fault.ts";
@@ -63,7 +64,7 @@ export class DecommissionOperator implements BookieObserver {
   }
 
   refused({ id }: BookieProcess, error: Error): boolean {
-    return this.current?.id === id && error.message.includes("no valid cookie");
+    return this.current?.id === id && error.message.includes(noValidCookie);
   }
 
   start(): void {
@@ -77,7 +78,7 @@ export class DecommissionOperator implements BookieObserver {
     const events = {
       emit: (event: ObjectEvent): void => {
         host.events.emit(event);
-        if (event.action === "has re-replicated a fragment of") this.noteMove(event);
+        if (hasAction(event, "has re-replicated a fragment of")) this.noteMove(event);
       },
     };
     const metadata = cluster.metadata(host);

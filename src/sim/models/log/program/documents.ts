@@ -1,5 +1,6 @@
 import type { Command } from "../../../../core/commitlog/application.ts";
 import { encodeOutcome, Refusal } from "../../../../core/program/json-outcome.ts";
+import { jsonValueRemedy } from "../../../../core/program/json-value.ts";
 import { type LogPosition, Program } from "../../../../core/program/program.ts";
 import type { StateMap } from "../../../../core/program/state-map.ts";
 
@@ -62,7 +63,7 @@ export class Documents extends Program<DocumentsCommand, unknown[]> {
     this.isLegacy = command.isLegacy === true;
     const outcome = super.apply(command);
     const isSpoilt =
-      this.isRefusalOutcome(outcome) && new TextDecoder().decode(outcome).includes("JSON does not");
+      this.isRefusalOutcome(outcome) && new TextDecoder().decode(outcome).includes(jsonValueRemedy);
     return isSpoilt ? encodeOutcome({ refused: "spoilt" }) : outcome;
   }
 

@@ -130,7 +130,7 @@ export class BackupOperator {
       } catch (error) {
         const { code, message } = asFault(error);
         this.lastFault = message;
-        if (!transientCodes.test(code) && !message.startsWith(`stream ${scratch} is corrupt`))
+        if (!transientCodes.test(code) && !(code === "damaged" && message.includes(scratch)))
           failBackup(run, "backup-is-complete", `the operator fails with ${code}: ${message}`);
       }
     }
