@@ -39,6 +39,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Soon after an overload, writes are as fast as before.",
   },
+  "bookies-catch-up": {
+    subject: "service",
+    sentence: "After an overload, every bookie catches up in the time that its backlog needs.",
+  },
   "little-is-resent": {
     subject: "service",
     sentence: "Without faults, a process is rarely sent the same write twice.",

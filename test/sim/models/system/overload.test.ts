@@ -39,7 +39,7 @@ describe("the checker of stored writes", () => {
     storedWritesFlaw(
       [{ id: 1, writes }],
       stored.map((sequence) => ({ client: 1, sequence })),
-    )?.message;
+    );
 
   it("allows a write with an unknown outcome anywhere, or nowhere", () => {
     for (const stored of [
@@ -51,11 +51,16 @@ describe("the checker of stored writes", () => {
   });
 
   it("finds a write that is lost, repeated, refused, invented or reordered", () => {
-    expect(flaw(0)).to.contain("write 3 of client c1 was acknowledged, but is not stored");
-    expect(flaw(0, 2, 2, 3)).to.contain("stored twice");
-    expect(flaw(0, 1, 3)).to.contain("was refused");
-    expect(flaw(0, 3, 4)).to.contain("never made");
-    expect(flaw(3, 0)).to.contain("write 0 of client c1 is stored after its write 3");
+    for (const [stored, checker, text] of [
+      [[0], "stored-as-reported", "write 3 of client c1 was acknowledged, but is not stored"],
+      [[0, 2, 2, 3], "stored-as-reported", "stored twice"],
+      [[0, 1, 3], "stored-as-reported", "was refused"],
+      [[0, 3, 4], "stored-as-reported", "never made"],
+      [[3, 0], "write-order", "write 0 of client c1 is stored after its write 3"],
+    ] as const) {
+      expect(flaw(...stored)?.checker).to.equal(checker);
+      expect(flaw(...stored)?.message).to.contain(text);
+    }
   });
 });
 
@@ -81,12 +86,12 @@ describe("the lagging adds of an overload run", () => {
     const laggingAdds = new LaggingAdds(2);
     laggingAdds.watch(bookies);
     for (const bookie of ["a", "b", "c"])
-      bookies.sendRequest(bookie, { type: "add", ledgerId: 1n, entryId: 0 }, second, () => undefined);
+      bookies.sendRequest(bookie, { type: "add", ledgerId: 1n, entryId: 0, body: [1, 2] }, second, () => undefined);
     responders[0]({ status: "EOK" });
     expect(laggingAdds.catchUp()(), "an entry that is still being written excuses nothing").to.equal(true);
     responders[1]({ status: "EOK" });
     const hasCaughtUp = laggingAdds.catchUp();
-    expect(hasCaughtUp()).to.equal(false);
+    expect([hasCaughtUp(), laggingAdds.bytes]).to.eql([false, 2]);
     responders[2]({ status: "EOK" });
     expect(hasCaughtUp()).to.equal(true);
   });

@@ -60,7 +60,7 @@ function* checkThroughput(run: LoadRun, rate: number, { capacity }: Baseline): T
  * Offers a calm load for the recovery time. A quorum can outrun a follower or a bookie during a burst, and sending it
  * the backlog is part of the overload, so the calm continues while such a replica is more than a second behind.
  * A bookie may stay behind for longer than a follower, because it also flushes the burst to its entry logs. The latency
- * must be normal after `catchUpTimeMax` even then.
+ * must be normal after `catchUpTimeMax` even then, and `checkBookies` bounds the rest of its lag.
  * @returns how long it has lasted.
  */
 function* recover(run: LoadRun, rate: number): Task<Micros> {
@@ -78,12 +78,40 @@ function* recover(run: LoadRun, rate: number): Task<Micros> {
   }
 }
 
+/**
+ * `bookies-catch-up`: under the calm load, no bookie stays more than a second behind for longer than its backlog
+ * explains. A bookie writes each entry twice: to its journal, and later to an entry log. So its backlog is one write of
+ * everything that is stored, and another of what it lacks, and the calm load takes twice its rate from the hardware.
+ * Call it when the overload ends. @returns the check, which continues the calm load.
+ */
+function checkBookies(run: LoadRun, capacity: number): () => Task<void> {
+  const { laggingAdds } = run.service;
+  const from = run.now;
+  const backlog = totalBytes(run.writes.filter(isAcknowledged)) + (laggingAdds?.bytes ?? 0);
+  const rate = calmFactor * capacity;
+  const spanMax = backlog / (Math.max(capacity, run.hardware.nominalRate) - 2 * rate);
+  const expected = `it stores a backlog of ${Math.round(backlog / 1_000)} KB within ${seconds(spanMax)}`;
+  return function* () {
+    while (laggingAdds !== undefined) {
+      const span = run.now - from;
+      const haveCaughtUp = laggingAdds.catchUp();
+      yield* run.offer(rate, second);
+      if (haveCaughtUp()) return;
+      const measured = `${seconds(span)} after the overload, a bookie is still behind`;
+      yield* run.check("bookies-catch-up", span < spanMax, measured, expected);
+    }
+  };
+}
+
 /** `latency-recovers`: soon after the load has fallen, writes are as fast as before. */
 function* checkRecovery(run: LoadRun, { capacity, latency }: Baseline): Task<void> {
   const latencyMax = Math.max(3 * latency, latency + 300 * millisecond);
+  const awaitBookies = checkBookies(run, capacity);
   const span = yield* recover(run, calmFactor * capacity);
   const writes = yield* run.offer(calmFactor * capacity, 2 * second);
-  yield* run.sleep(latencyMax);
+  const until = run.now + latencyMax;
+  yield* awaitBookies();
+  yield* run.sleep(Math.max(0, until - run.now));
   const after = latencyQuantile(writes, latencyShare);
   const measured = `${seconds(span)} after the overload, writes take ${seconds(after)}`;
   yield* run.check("latency-recovers", after <= latencyMax, measured, `at most ${seconds(latencyMax)}`);

@@ -3,6 +3,7 @@ import { observe } from "../../../../engine/hook.ts";
 
 /** The adds of one entry. */
 interface Adds {
+  readonly bytes: number;
   unanswered: number;
   stored: number;
 }
@@ -21,7 +22,7 @@ export class LaggingAdds {
     observe(bookies, "sendRequest", (call, _bookie, request, _timeout, onResponse) => {
       if (request.type !== "add") return;
       const key = `${request.ledgerId}:${request.entryId}`;
-      const adds = this.entries.getOrInsertComputed(key, () => ({ unanswered: 0, stored: 0 }));
+      const adds = this.entries.getOrInsertComputed(key, () => ({ bytes: request.body.length, unanswered: 0, stored: 0 }));
       adds.unanswered += 1;
       call.before(onResponse, (response) => {
         adds.unanswered -= 1;
@@ -31,9 +32,18 @@ export class LaggingAdds {
     });
   }
 
+  private get outrun(): readonly Adds[] {
+    return [...this.entries.values()].filter(({ stored }) => stored >= this.ackQuorumSize);
+  }
+
+  /** The size of the entries that an ack quorum has stored, and another bookie has yet to answer. */
+  get bytes(): number {
+    return this.outrun.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
   /** @returns whether every bookie has since answered for the entries that an ack quorum has stored by now. */
   catchUp(): () => boolean {
-    const outrun = [...this.entries.values()].filter(({ stored }) => stored >= this.ackQuorumSize);
+    const { outrun } = this;
     return () => outrun.every(({ unanswered }) => unanswered === 0);
   }
 }
