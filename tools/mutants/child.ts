@@ -13,14 +13,18 @@ const runSecondsMax = 60;
  * The process that runs a mutated program. It lives in the scratch copy, receives one run per message and
  * responds with the outcome.
  */
-function outcomeOf({ scenario: name, seed, assertions }: TrialRun): TrialOutcome {
+function outcomeOf({ scenario: name, seed, assertions, checker: required }: TrialRun): TrialOutcome {
   const scenario = scenarios.find((candidate) => candidate.name === name);
   if (scenario === undefined) throw new RangeError(`unknown scenario ${name}`);
-  const { verdict, violation } = runSeed(scenario, seed, { assertions });
+  const isIgnored = (checker: string): boolean => required !== undefined && checker !== required;
+  const { verdict, violation } = runSeed(scenario, seed, {
+    assertions,
+    ignoresViolation: ({ checker }) => isIgnored(checker),
+  });
   if (verdict === "pass") return { kind: "unnoticed", checker: "", verdict };
   const checker = violation?.checker ?? "";
   // A crash counts as a detection only if a named assertion failed, not if the program merely threw.
-  if (verdict === "crash" && checker !== "assertion") return { kind: "unnoticed", checker, verdict };
+  if ((verdict === "crash" && checker !== "assertion") || isIgnored(checker)) return { kind: "unnoticed", checker, verdict };
   return { kind: "detected", checker, verdict, message: violation?.message ?? "" };
 }
 

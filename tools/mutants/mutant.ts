@@ -17,6 +17,8 @@ export interface Mutant {
   readonly source: string;
   /** The scenario that must find it. Every mutant in the catalogue has one. */
   readonly scenario?: string;
+  /** The checker that must find it. Violations that other checkers report are ignored. */
+  readonly checker?: string;
   /** Replaces the default budget of seeds. No mutant in the catalogue has one. */
   readonly seeds?: number;
   /** Whether it is found only with the assertions in core on. */
@@ -38,7 +40,7 @@ export function parseMutant(text: string): Mutant | string {
   const fields = value as Readonly<Record<string, unknown>>;
   for (const key of ["name", "file", "find", "replace", "breaks", "source"])
     if (typeof fields[key] !== "string") return `"${key}" must be a string`;
-  for (const key of ["area", "scenario"])
+  for (const key of ["area", "scenario", "checker"])
     if (fields[key] !== undefined && typeof fields[key] !== "string")
       return `"${key}" must be a string, or be omitted`;
   const mutant = value as Mutant;

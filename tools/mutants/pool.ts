@@ -145,9 +145,9 @@ export class MutantPool {
     trial.record(number, outcome);
   }
 
-  private passesUnmutated(run: TrialRun, shared: Runner): Promise<boolean> {
-    const key = `${run.scenario} ${run.seed} ${run.assertions}`;
-    return this.baselineResults.getOrInsertComputed(key, () =>
+  private passesUnmutated({ scenario, seed, assertions }: TrialRun, shared: Runner): Promise<boolean> {
+    const run = { scenario, seed, assertions };
+    return this.baselineResults.getOrInsertComputed(JSON.stringify(run), () =>
       shared.run(run).then(({ verdict }) => verdict === "pass"),
     );
   }

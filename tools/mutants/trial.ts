@@ -6,6 +6,8 @@ export interface TrialRun {
   readonly seed: number;
   /** Whether core's own assertions are on. */
   readonly assertions: boolean;
+  /** The only checker that counts. Default: all. */
+  readonly checker?: string;
 }
 
 /**
@@ -140,15 +142,15 @@ export interface SearchOptions {
  * scenario, then seed 2, and so on, with core's assertions off, and then again with them on.
  */
 export function* searchOrder(
-  mutant: Pick<Mutant, "scenario" | "seeds" | "assertions">,
+  mutant: Pick<Mutant, "scenario" | "checker" | "seeds" | "assertions">,
   { isWide, scenarios, seeds, cpuSeconds }: SearchOptions,
 ): Generator<TrialRun, undefined> {
-  const { scenario } = mutant;
+  const { scenario, checker } = mutant;
   const ownBudget = mutant.seeds ?? defaultSeeds;
   const seedMax = seeds ?? (cpuSeconds === undefined ? ownBudget : Number.POSITIVE_INFINITY);
   const isOwn = scenario !== undefined && !isWide;
   for (const assertions of mutant.assertions ? [true] : isOwn ? [false] : [false, true])
-    for (const run of rounds(isOwn ? [scenario] : scenarios, scenario, seedMax)) yield { ...run, assertions };
+    for (const run of rounds(isOwn ? [scenario] : scenarios, scenario, seedMax)) yield { ...run, assertions, ...(checker !== undefined && { checker }) };
 }
 
 function* rounds(
