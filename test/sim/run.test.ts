@@ -270,7 +270,7 @@ describe("determinism check", () => {
       // Until both runs have finished.
     }
     const result = check.result();
-    expect(result.verdict).to.equal("nondeterminism");
+    expect([result.verdict, result.violation?.checker]).to.eql(["nondeterminism", "determinism"]);
     expect(result.violation?.explanation).to.match(
       /first difference is at event \d+: timer of n\d at \d+ us/,
     );

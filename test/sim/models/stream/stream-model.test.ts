@@ -48,6 +48,15 @@ describe("the model of a stream", () => {
     ["a read that repeats a record", ({ read }) => read(0, 0, 1), ["readers-agree"]],
     ["a read that ends early", ({ read }) => read(0), ["readers-agree"]],
     ["a duplicate", ({ send }) => send("a#1"), ["written-once"]],
+    [
+      "a record after the end",
+      ({ model, segment, send }) => {
+        model.send(segment, [{ ...slot("", 3), kind: "end" }], () => false);
+        send("a#2");
+      },
+      ["end-is-final"],
+    ],
+    ["an overtaken record", ({ send }) => ["a#3", "a#2"].map((text) => send(text)), ["clients-keep-their-order"]],
     ["a lower transaction id", ({ send }) => send("a#2", 4n), ["txids-increase"]],
     ["a refused record", ({ model }) => model.refuse("a#1", "closed"), ["rejected-is-not-stored"]],
     ["a wrong position", ({ model }) => model.acknowledge("a#1", at(0)), ["acknowledged-is-stored"]],
