@@ -134,7 +134,9 @@ export class Recovery {
       // Appends that the clients queued before their pause can keep a slow group busy past the deadline.
       const lastAppends = workload.histories.map(({ group }) => checkers.applied.of(group).lastDataAt);
       deadline = Math.max(0, ...lastAppends) + quietWithin;
-      if (run.now >= deadline) this.stalled("the members did not converge while no entries were appended");
+      if (run.now < deadline) continue;
+      this.stalled("the members did not converge while no entries were appended");
+      return yield deadline;
     }
     workload.pause?.(false);
     checkers.liveness.healed(run.now);

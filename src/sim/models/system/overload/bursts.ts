@@ -36,7 +36,7 @@ function* measureBaseline(run: LoadRun): Task<Baseline> {
   const capacity = goodput(yield* run.keepInFlight(inFlightBytes, () => run.now < to), from, to);
   const share = capacity / nominalRate;
   const measured = `the capacity is ${Math.round(capacity * 1_000)} KB/s, ${percent(share)} of the hardware's`;
-  yield* run.check(
+  run.check(
     "throughput-holds",
     share >= capacityShareMin,
     measured,
@@ -46,14 +46,14 @@ function* measureBaseline(run: LoadRun): Task<Baseline> {
   yield* run.settle(calm, 2 * run.service.timeout);
   const latency = latencyQuantile(calm, latencyShare);
   const normal = `below the capacity, writes take ${seconds(latency)}`;
-  yield* run.check("latency-recovers", Number.isFinite(latency), normal, "they are acknowledged");
+  run.check("latency-recovers", Number.isFinite(latency), normal, "they are acknowledged");
   return { capacity, latency };
 }
 
-function* checkThroughput(run: LoadRun, rate: number, { capacity }: Baseline): Task<void> {
+function checkThroughput(run: LoadRun, rate: number, { capacity }: Baseline): void {
   const measured = `under overload, writes are acknowledged at ${percent(rate / capacity)} of the capacity`;
   const holds = rate >= throughputShareMin * capacity;
-  yield* run.check("throughput-holds", holds, measured, `at least ${percent(throughputShareMin)}`);
+  run.check("throughput-holds", holds, measured, `at least ${percent(throughputShareMin)}`);
 }
 
 /**
@@ -74,7 +74,7 @@ function* recover(run: LoadRun, rate: number): Task<Micros> {
     if (commitIndexes.haveAllReached(index)) return span;
     const measured = `${seconds(span)} after the overload, a follower is still behind`;
     const expected = `it catches up within ${seconds(catchUpTimeMax)}`;
-    yield* run.check("latency-recovers", span < catchUpTimeMax, measured, expected);
+    run.check("latency-recovers", span < catchUpTimeMax, measured, expected);
   }
 }
 
@@ -98,7 +98,7 @@ function checkBookies(run: LoadRun, capacity: number): () => Task<void> {
       yield* run.offer(rate, second);
       if (haveCaughtUp()) return;
       const measured = `${seconds(span)} after the overload, a bookie is still behind`;
-      yield* run.check("bookies-catch-up", span < spanMax, measured, expected);
+      run.check("bookies-catch-up", span < spanMax, measured, expected);
     }
   };
 }
@@ -114,7 +114,7 @@ function* checkRecovery(run: LoadRun, { capacity, latency }: Baseline): Task<voi
   yield* run.sleep(Math.max(0, until - run.now));
   const after = latencyQuantile(writes, latencyShare);
   const measured = `${seconds(span)} after the overload, writes take ${seconds(after)}`;
-  yield* run.check("latency-recovers", after <= latencyMax, measured, `at most ${seconds(latencyMax)}`);
+  run.check("latency-recovers", after <= latencyMax, measured, `at most ${seconds(latencyMax)}`);
 }
 
 function describeOutcomes(writes: readonly Write[]): string {
@@ -131,7 +131,7 @@ export function* burst(run: LoadRun): Task<void> {
   const baseline = yield* measureBaseline(run);
   function* overload(): Task<Write[]> {
     const writes = yield* run.offer(burstFactor * baseline.capacity, burstSpan);
-    yield* checkThroughput(run, goodput(writes, run.now - steadySpan, run.now), baseline);
+    checkThroughput(run, goodput(writes, run.now - steadySpan, run.now), baseline);
     if (!run.service.hasDeadlines) yield* run.settle(writes, 2 * burstFactor * burstSpan);
     yield* checkRecovery(run, baseline);
     return writes;
@@ -140,7 +140,7 @@ export function* burst(run: LoadRun): Task<void> {
   const unknown = writes.filter(({ outcome }) => (outcome?.kind ?? "unknown") === "unknown");
   const expected = `at most ${percent(unknownShareMax)} have an unknown outcome`;
   const holds = unknown.length <= unknownShareMax * writes.length;
-  yield* run.check("few-unknown-outcomes", holds, describeOutcomes(writes), expected);
+  run.check("few-unknown-outcomes", holds, describeOutcomes(writes), expected);
 }
 
 /** Many calls at once, with a timeout that is long enough for all of them. */
@@ -151,13 +151,13 @@ export function* batch(run: LoadRun): Task<void> {
     const length = Math.ceil((baseline.capacity * batchSpan) / run.bodyBytes);
     const writes = Array.from({ length }, () => run.write(batchTimeout));
     yield* run.settle(writes, batchTimeout + second);
-    yield* run.check(
+    run.check(
       "batch-completes",
       writes.every(isAcknowledged),
       describeOutcomes(writes),
       "all succeed",
     );
-    yield* checkThroughput(run, totalBytes(writes) / (run.now - from), baseline);
+    checkThroughput(run, totalBytes(writes) / (run.now - from), baseline);
   }
   yield* run.countingCopies(run.servingLightClient(overload()));
   yield* checkRecovery(run, baseline);

@@ -55,13 +55,12 @@ export class LoadRun {
   }
 
   /** Records a measurement in the trace, and ends the run if it breaks its rule. */
-  *check(checker: string, holds: boolean, measured: string, expected: string): Task<void> {
+  check(checker: string, holds: boolean, measured: string, expected: string): void {
     this.world.world.trace.eventsOf("").emit({ action: "measures", about: [checker], values: { measured } });
     if (holds) return;
     const load = `${this.clients.length - 1} heavy clients and writes of ${this.bodyBytes} bytes`;
     const explanation = `Expected: ${expected}. The load is ${this.name}, with ${load}, on ${this.hardware}.`;
     this.world.fail({ checker, kind: "liveness", message: measured, explanation });
-    yield* wait(() => undefined);
   }
 
   sleep(span: Micros): Task<void> {
@@ -143,7 +142,7 @@ export class LoadRun {
   *settle(writes: readonly Write[], within: Micros): Task<void> {
     const pending = (): number => writes.filter(({ outcome }) => outcome === undefined).length;
     if (yield* this.until(within, () => pending() === 0)) return;
-    yield* this.check(
+    this.check(
       "answered-calls",
       false,
       `${pending()} writes have not ended`,
@@ -174,7 +173,7 @@ export class LoadRun {
     const latency = (): Micros => latencyQuantile(writes, share);
     yield* this.until(latencyMax, () => latency() <= latencyMax);
     const measured = `${percent(share)} of the light client's writes take up to ${seconds(latency())}`;
-    yield* this.check(
+    this.check(
       "light-client-is-served",
       latency() <= latencyMax,
       measured,
@@ -195,7 +194,7 @@ export class LoadRun {
     frameObservers.splice(frameObservers.indexOf(observer), 1);
     const { receiver, copies: count } = copies.worst;
     const measured = `${receiver || "each process"} was sent its writes ${count.toFixed(2)} times`;
-    yield* this.check("little-is-resent", count <= copiesMax, measured, `at most ${copiesMax} times`);
+    this.check("little-is-resent", count <= copiesMax, measured, `at most ${copiesMax} times`);
     return result;
   }
 }

@@ -55,7 +55,7 @@ export function underLoad(createService: CreateLoadedService, cases: readonly Lo
 
     function* checkEnds(checker: string, remaining: () => string | undefined, expected: string): Task<void> {
       if (yield* run.until(idleWithin, () => remaining() === undefined)) return;
-      yield* run.check(checker, false, remaining() ?? "", `${expected} within ${seconds(idleWithin)}`);
+      run.check(checker, false, remaining() ?? "", `${expected} within ${seconds(idleWithin)}`);
     }
 
     function* steps(): Task<void> {

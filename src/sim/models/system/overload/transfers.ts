@@ -16,9 +16,9 @@ function timeLimit({ world }: LoadRun, linkBytes: number): Micros {
   return Math.ceil((2 * linkBytes * second) / bytesPerSecond) + setupTime;
 }
 
-function* checkTime(run: LoadRun, what: string, time: Micros, limit: Micros): Task<void> {
+function checkTime(run: LoadRun, what: string, time: Micros, limit: Micros): void {
   const measured = `${what} takes ${Number.isFinite(time) ? seconds(time) : `more than ${seconds(limit)}`}`;
-  yield* run.check("transfer-uses-link", time <= limit, measured, `at most ${seconds(limit)}`);
+  run.check("transfer-uses-link", time <= limit, measured, `at most ${seconds(limit)}`);
 }
 
 /** Stores data while the hardware is fast. */
@@ -40,7 +40,7 @@ export function* largeWrites(run: LoadRun): Task<void> {
       yield* run.until(limit, () => write.outcome !== undefined);
       const time = isAcknowledged(write) ? write.endedAt - write.calledAt : Number.POSITIVE_INFINITY;
       const failure = write.outcome?.code ? ` that ends with ${write.outcome.code}` : "";
-      yield* checkTime(run, `a write of ${bodyBytesMax} bytes${failure}`, time, limit);
+      checkTime(run, `a write of ${bodyBytesMax} bytes${failure}`, time, limit);
     }
   }
   yield* run.countingCopies(writeTwice());
@@ -63,7 +63,7 @@ export function* catchUp(run: LoadRun): Task<void> {
     const limit = timeLimit(run, storedBytes);
     start();
     const isComplete = yield* run.until(limit, () => commitIndexes.of(node) >= target);
-    yield* checkTime(
+    checkTime(
       run,
       `the catch-up of ${node}`,
       isComplete ? run.now - from : Number.POSITIVE_INFINITY,
@@ -79,5 +79,5 @@ export function* readAll(run: LoadRun): Task<void> {
   const from = run.now;
   const limit = timeLimit(run, totalBytes(run.writes));
   yield* run.countingCopies(run.readBack());
-  yield* checkTime(run, "reading all writes", run.now - from, limit);
+  checkTime(run, "reading all writes", run.now - from, limit);
 }
