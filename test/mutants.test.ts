@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
+import { properties } from "#explain/story/properties";
 import { applyMutant, type Mutant, matches, parseMutant } from "#mutants/mutant";
 import { typeFaults } from "#mutants/type-check";
 import { scenarios } from "#scenarios/index";
@@ -30,6 +31,27 @@ const areas = [
   "brokers",
   "members",
 ];
+
+/** The checkers that no mutant names, by the test under test/sim that makes them fire with a constructed trace. */
+const constructedTraces: Readonly<Record<string, readonly string[]>> = {
+  "models/ledger/bookie-model": ["entry-as-written", "master-key"],
+  "models/log/checker/commits-acknowledged": ["commits-only-acked"],
+  "models/log/checker/corruption-checkers": ["corrupt-node-does-not-ack"],
+  "models/log/checker/disk-checkers": ["synced-files-have-names"],
+  "models/log/checker/liveness/convergence": ["convergence"],
+  "models/log/checker/liveness/majority-makes-progress": ["majority-makes-progress"],
+  "models/log/checker/raft-checkers": ["election-safety", "leader-append-only", "state-machine-safety"],
+  "models/log/checker/raft/duplicate-node-id": ["duplicate-node-id"],
+  "models/log/checker/raft/read-only": ["hands-over"],
+  "models/log/checker/steady-leader": ["keeps-leading", "needless-refusal"],
+  "models/log/program/applied": ["one-snapshot-at-a-time"],
+  "models/stream/stream-model": ["clients-keep-their-order", "end-is-final"],
+  "models/system/overload": ["returns-to-idle", "stored-as-reported", "write-order"],
+  run: ["determinism"],
+};
+
+/** Liveness checkers with neither. A safety checker must not be listed here. */
+const unprovenCheckers = ["batch-completes", "broker-availability", "every-request-is-answered"];
 
 interface Injected {
   readonly file: string;
@@ -81,6 +103,20 @@ describe("the catalogue of mutants", () => {
   it("names a scenario for each", () => {
     const names = scenarios.map((scenario) => scenario.name);
     for (const { mutant } of injected) expect(names, mutant.name).to.include(mutant.scenario);
+  });
+
+  it("makes every checker fire, with a mutant or a constructed trace", () => {
+    for (const [test, checkers] of Object.entries(constructedTraces)) {
+      const text = fs.readFileSync(path.join(projectRoot, `test/sim/${test}.test.ts`), "utf8");
+      for (const checker of checkers) expect(text, test).to.contain(`"${checker}"`);
+    }
+    const named = new Set(injected.flatMap(({ mutant }) => mutant.checker ?? []));
+    const all = new Set(Object.keys(properties));
+    expect([...named.difference(all)], "unknown checkers").to.eql([]);
+    const listed = [...Object.values(constructedTraces).flat(), ...unprovenCheckers];
+    expect([...all.difference(named)], 'checkers that no mutant names as its "checker"').to.have.members(
+      listed,
+    );
   });
 
   it("mutates only core, and states the rule that each breaks and its source", () => {

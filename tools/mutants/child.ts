@@ -24,7 +24,8 @@ function outcomeOf({ scenario: name, seed, assertions, checker: required }: Tria
   if (verdict === "pass") return { kind: "unnoticed", checker: "", verdict };
   const checker = violation?.checker ?? "";
   // A crash counts as a detection only if a named assertion failed, not if the program merely threw.
-  if ((verdict === "crash" && checker !== "assertion") || isIgnored(checker)) return { kind: "unnoticed", checker, verdict };
+  if ((verdict === "crash" && checker !== "assertion") || isIgnored(checker))
+    return { kind: "unnoticed", checker, verdict };
   return { kind: "detected", checker, verdict, message: violation?.message ?? "" };
 }
 

@@ -150,7 +150,8 @@ export function* searchOrder(
   const seedMax = seeds ?? (cpuSeconds === undefined ? ownBudget : Number.POSITIVE_INFINITY);
   const isOwn = scenario !== undefined && !isWide;
   for (const assertions of mutant.assertions ? [true] : isOwn ? [false] : [false, true])
-    for (const run of rounds(isOwn ? [scenario] : scenarios, scenario, seedMax)) yield { ...run, assertions, ...(checker !== undefined && { checker }) };
+    for (const run of rounds(isOwn ? [scenario] : scenarios, scenario, seedMax))
+      yield { ...run, assertions, ...(checker !== undefined && { checker }) };
 }
 
 function* rounds(

@@ -84,6 +84,15 @@ describe("the mutants command", function () {
     expect(fs.readFileSync(path.join(projectRoot, harmless.file), "utf8")).to.equal(before);
   });
 
+  it("counts only the checker that a mutant names, even if another fires first @slow", async () => {
+    const bug = { file: "src/core/base/quorum.ts", find: "Math.floor(voters / 2) + 1", scenario: "failover" };
+    for (const checker of ["election-safety", "lock-tokens"])
+      plant(checker, { ...bug, replace: "Math.ceil(voters / 2) - 1", checker, seeds: 2 });
+    const { stdout } = await mutants("--dir", folder, "--jobs", "2", "--json");
+    const found = (JSON.parse(stdout) as MutantsReport).mutants.map(({ checker }) => checker);
+    expect(found).to.eql(["election-safety", null]);
+  });
+
   it("exits 2 with a suggestion when the command line is wrong @slow", async () => {
     plant("a-bug", {});
     const wrong: readonly (readonly [readonly string[], string])[] = [

@@ -56,7 +56,11 @@ describe("the model of a stream", () => {
       },
       ["end-is-final"],
     ],
-    ["an overtaken record", ({ send }) => ["a#3", "a#2"].map((text) => send(text)), ["clients-keep-their-order"]],
+    [
+      "an overtaken record",
+      ({ send }) => ["a#3", "a#2"].map((text) => send(text)),
+      ["clients-keep-their-order"],
+    ],
     ["a lower transaction id", ({ send }) => send("a#2", 4n), ["txids-increase"]],
     ["a refused record", ({ model }) => model.refuse("a#1", "closed"), ["rejected-is-not-stored"]],
     ["a wrong position", ({ model }) => model.acknowledge("a#1", at(0)), ["acknowledged-is-stored"]],

@@ -86,7 +86,12 @@ describe("the lagging adds of an overload run", () => {
     const laggingAdds = new LaggingAdds(2);
     laggingAdds.watch(bookies);
     for (const bookie of ["a", "b", "c"])
-      bookies.sendRequest(bookie, { type: "add", ledgerId: 1n, entryId: 0, body: [1, 2] }, second, () => undefined);
+      bookies.sendRequest(
+        bookie,
+        { type: "add", ledgerId: 1n, entryId: 0, body: [1, 2] },
+        second,
+        () => undefined,
+      );
     responders[0]({ status: "EOK" });
     expect(laggingAdds.catchUp()(), "an entry that is still being written excuses nothing").to.equal(true);
     responders[1]({ status: "EOK" });

@@ -36,12 +36,7 @@ function* measureBaseline(run: LoadRun): Task<Baseline> {
   const capacity = goodput(yield* run.keepInFlight(inFlightBytes, () => run.now < to), from, to);
   const share = capacity / nominalRate;
   const measured = `the capacity is ${Math.round(capacity * 1_000)} KB/s, ${percent(share)} of the hardware's`;
-  run.check(
-    "throughput-holds",
-    share >= capacityShareMin,
-    measured,
-    `at least ${percent(capacityShareMin)}`,
-  );
+  run.check("throughput-holds", share >= capacityShareMin, measured, `at least ${percent(capacityShareMin)}`);
   const calm = yield* run.offer(calmFactor * capacity, 2 * second);
   yield* run.settle(calm, 2 * run.service.timeout);
   const latency = latencyQuantile(calm, latencyShare);
@@ -151,12 +146,7 @@ export function* batch(run: LoadRun): Task<void> {
     const length = Math.ceil((baseline.capacity * batchSpan) / run.bodyBytes);
     const writes = Array.from({ length }, () => run.write(batchTimeout));
     yield* run.settle(writes, batchTimeout + second);
-    run.check(
-      "batch-completes",
-      writes.every(isAcknowledged),
-      describeOutcomes(writes),
-      "all succeed",
-    );
+    run.check("batch-completes", writes.every(isAcknowledged), describeOutcomes(writes), "all succeed");
     checkThroughput(run, totalBytes(writes) / (run.now - from), baseline);
   }
   yield* run.countingCopies(run.servingLightClient(overload()));

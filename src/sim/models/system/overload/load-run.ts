@@ -173,12 +173,7 @@ export class LoadRun {
     const latency = (): Micros => latencyQuantile(writes, share);
     yield* this.until(latencyMax, () => latency() <= latencyMax);
     const measured = `${percent(share)} of the light client's writes take up to ${seconds(latency())}`;
-    this.check(
-      "light-client-is-served",
-      latency() <= latencyMax,
-      measured,
-      `at most ${seconds(latencyMax)}`,
-    );
+    this.check("light-client-is-served", latency() <= latencyMax, measured, `at most ${seconds(latencyMax)}`);
     return result;
   }
 

@@ -63,12 +63,7 @@ export function* catchUp(run: LoadRun): Task<void> {
     const limit = timeLimit(run, storedBytes);
     start();
     const isComplete = yield* run.until(limit, () => commitIndexes.of(node) >= target);
-    checkTime(
-      run,
-      `the catch-up of ${node}`,
-      isComplete ? run.now - from : Number.POSITIVE_INFINITY,
-      limit,
-    );
+    checkTime(run, `the catch-up of ${node}`, isComplete ? run.now - from : Number.POSITIVE_INFINITY, limit);
   }
   yield* run.countingCopies(run.servingLightClient(transfer()));
 }

@@ -38,4 +38,15 @@ describe("a monitored program", () => {
     expect(commands.running.get(second as NodeId)?.lastIndex).to.equal(7);
     expect(program.kept.map(([byte]) => byte)).to.deep.equal([4, 7]);
   });
+
+  it("must finish one snapshot before it starts the next", () => {
+    const found: string[] = [];
+    const commands = new AppliedCommands({ fail: ({ checker }) => void found.push(checker) });
+    const program = commands.watch("n0" as NodeId, bodies());
+    Array.from(program.snapshot());
+    program.snapshot().next();
+    expect(found).to.eql([]);
+    program.snapshot().next();
+    expect(found).to.eql(["one-snapshot-at-a-time"]);
+  });
 });

@@ -22,7 +22,11 @@ export class LaggingAdds {
     observe(bookies, "sendRequest", (call, _bookie, request, _timeout, onResponse) => {
       if (request.type !== "add") return;
       const key = `${request.ledgerId}:${request.entryId}`;
-      const adds = this.entries.getOrInsertComputed(key, () => ({ bytes: request.body.length, unanswered: 0, stored: 0 }));
+      const adds = this.entries.getOrInsertComputed(key, () => ({
+        bytes: request.body.length,
+        unanswered: 0,
+        stored: 0,
+      }));
       adds.unanswered += 1;
       call.before(onResponse, (response) => {
         adds.unanswered -= 1;
