@@ -15,6 +15,7 @@ export const brokerBacklog: Scenario = brokerScenario({
   },
   disturbances: {
     brokerReadError: { oneIn: 150 },
+    brokerReset: { oneIn: 40 },
     brokerClockError: { oneIn: 1 },
     crashLeader: { first: 4 * second, about: 8 * second },
   },

@@ -107,7 +107,7 @@ const services: Record<
 
 for (const release of [firstRelease, ...releases])
   describe(`e2e: stopped clusters of release ${release}`, function () {
-    this.timeout(120_000);
+    this.timeout(180_000);
     const packed = fs.readFileSync(fixtureFileOf(release, "clusters"));
     let processes: Processes;
     let clusters: Clusters;

@@ -172,12 +172,13 @@ export const agingBrokers: CreateService = (world) => {
   return new BrokerGroups(world, { retentionTime: (hasFaults) => (hasFaults ? seconds : 3_600) * second });
 };
 
-/** Brokers that owe more delayed messages than retention keeps, with a clock that jumps. */
+/** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
 export const brokersWithBacklog: CreateService = (world) =>
   new BrokerGroups(world, {
     ...backlog,
     // A flush of the index takes many writes, so retention can overtake it.
     capacity: { indexPageBytes: 256, indexPagesPerWrite: 1, indexFlushBytes: 30 * kibibyte },
     speed: 4,
+    keepsBacklogsFrom: 5 * second,
     clockError: 300 * second,
   });
