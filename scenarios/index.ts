@@ -45,6 +45,7 @@ import { ledgerRestore } from "./ledger-restore.ts";
 import { ledgerSalvage } from "./ledger-salvage.ts";
 import { ledgerUnreadable } from "./ledger-unreadable.ts";
 import { limits } from "./limits.ts";
+import { lockClients } from "./lock-clients.ts";
 import { locks } from "./locks.ts";
 import { logOverload } from "./log-overload.ts";
 import { logOverloadFaults } from "./log-overload-faults.ts";
@@ -116,6 +117,7 @@ export const scenarios: readonly Scenario[] = [
   metadata,
   metadataObservers,
   locks,
+  lockClients,
   leases,
   growAndMove,
   growAndMoveLog,

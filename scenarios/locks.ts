@@ -1,10 +1,11 @@
 import { second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
 import { lockUsers } from "#sim/models/lock/lock-users";
 import { metadata, metadataServerFaults } from "./metadata.ts";
 import { serviceScenario } from "./support/service-scenario.ts";
 
-/** The real lock client, under the faults of the metadata servers. Its event loop never stalls. */
+/** The real lock client, under the faults of the metadata servers. */
 export const locks: Scenario = serviceScenario({
   name: "locks",
   summary: "lock holders are cut off while metadata servers fail",
@@ -12,6 +13,7 @@ export const locks: Scenario = serviceScenario({
   rolesMin: { server: 1 },
   createService: lockUsers,
   duration: 30 * second,
+  regimes: [...regimeNames, "paused-clients", "fresh-clients"],
   faults: metadata.faults,
   disturbances: {
     ...metadataServerFaults,

@@ -2,7 +2,7 @@ import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { noWorkload } from "#sim/engine/scenario";
 import type { NemesisPlan, Sometimes } from "#sim/faults/plan";
-import { regimeNames } from "#sim/faults/regimes";
+import { clientRegimeNames, regimeNames } from "#sim/faults/regimes";
 import type { FaultRanges } from "#sim/faults/settings";
 
 type Specifics = Pick<Scenario, "name" | "summary" | "roles" | "createService" | "faults" | "disturbances"> &
@@ -23,6 +23,19 @@ export function serviceScenario(specifics: Specifics): Scenario {
       ...specifics.faults,
     },
     disturbances: { ...commonFaults, ...specifics.disturbances },
+  };
+}
+
+/** The base of scenarios in which the servers are healthy, and the conditions of the clients are bad. */
+export function clientScenario(specifics: Specifics): Scenario {
+  return {
+    nodes: [],
+    duration: 20 * second,
+    budget: "recoverable",
+    workload: noWorkload,
+    regimes: clientRegimeNames,
+    disturbances: {},
+    ...specifics,
   };
 }
 

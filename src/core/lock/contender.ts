@@ -1,13 +1,15 @@
-import { type Done, type Task, wait } from "../base/task.ts";
+import { type Call, type Done, type Task, wait } from "../base/task.ts";
 import { millisecond, second } from "../base/units.ts";
 import { Backoff } from "../io/backoff.ts";
 import { readCurrent } from "../io/current-metadata.ts";
 import { asFault, type Fault } from "../io/faults.ts";
 import { anyVersion, isMetadataFault, type Znode } from "../io/metadata.ts";
 import { createParents } from "../io/parents.ts";
+import type { Caller, CallOrder } from "./call-order.ts";
 import { LockFault, lockFaultOf } from "./fault.ts";
 import type { LockPorts } from "./lock-ports.ts";
 import { contenderPrefix, positionIn, type Queue } from "./lock-znodes.ts";
+import type { RequestWindow } from "./request-window.ts";
 import type { SessionLease } from "./session-lease.ts";
 import type { SharedQueues } from "./shared-queues.ts";
 import type { SharedWatches } from "./shared-watches.ts";
@@ -17,6 +19,8 @@ const retryDelays = { min: 20 * millisecond, max: second };
 /** What the contenders of one client share. */
 export interface LockContext extends LockPorts {
   readonly lease: SessionLease;
+  readonly window: RequestWindow;
+  readonly order: CallOrder;
   readonly queues: SharedQueues;
   readonly watches: SharedWatches;
   /** The data of their znodes. It shows an operator who holds a lock. */
@@ -24,6 +28,12 @@ export interface LockContext extends LockPorts {
   /** An id that no other znode of any client has. */
   newId(): string;
   jitter(): number;
+}
+
+/** One call of `acquire`. */
+export interface LockRequest extends Pick<Caller, "path" | "number"> {
+  /** Otherwise it ends with `timeout` if another contender is ahead. */
+  readonly waits: boolean;
 }
 
 export interface ContenderEvents {
@@ -36,6 +46,8 @@ export interface ContenderEvents {
 /** One znode of a contender, which is its place in the queue. */
 interface Place {
   readonly prefix: string;
+  /** Whether a request to create it has been sent. */
+  mayExist: boolean;
   /** Undefined until the response to its creation has arrived. */
   name?: string;
   /** The zxid of its creation, while it is being watched. */
@@ -45,23 +57,34 @@ interface Place {
 }
 
 /** One acquisition of a lock: it queues, holds the lock, and removes its znode however it ends. */
-export class Contender {
+export class Contender implements Caller {
   /** How many contenders were before this one when it last looked. */
   ahead: number | undefined;
+  readonly path: string;
+  readonly number: number;
+  private readonly waits: boolean;
   private readonly context: LockContext;
-  private readonly path: string;
   private readonly events: ContenderEvents;
   private readonly backoff: Backoff;
   /** Only moves forward. */
   private state: "waiting" | "holding" | "ended" = "waiting";
   /** The only znode of this contender that may exist. */
   private place: Place | undefined;
+  /**
+   * It has begun to create the lock's containers. Servers delete only those that have had a child, so it creates its znode
+   * even if it has ended.
+   */
+  private owesChild = false;
+  /** A znode of this client that was created before its own. Waiting for that saves a burst of callers a list each. */
+  private previous: string | undefined;
   /** Ends the current `sleep`. */
   private wake: (() => void) | undefined;
 
-  constructor(context: LockContext, path: string, events: ContenderEvents) {
+  constructor(context: LockContext, { path, number, waits }: LockRequest, events: ContenderEvents) {
     this.context = context;
     this.path = path;
+    this.number = number;
+    this.waits = waits;
     this.events = events;
     this.backoff = new Backoff(retryDelays, () => context.jitter());
   }
@@ -71,8 +94,9 @@ export class Contender {
    * @throws MetadataFault closed or not-authorised, if the znode may remain for the rest of the session.
    */
   *run(): Task<void> {
-    while (this.state !== "ended") {
-      const place: Place = { prefix: contenderPrefix(this.context.newId()), isLost: false };
+    this.context.order.join(this);
+    while (this.state !== "ended" || this.owesChild) {
+      const place: Place = { prefix: contenderPrefix(this.context.newId()), mayExist: false, isLost: false };
       this.place = place;
       try {
         yield* this.enqueue(place);
@@ -80,18 +104,37 @@ export class Contender {
       } catch (error) {
         const fault = asFault(error);
         if (isTransient(fault)) yield* this.backOff();
-        else this.end(lockFaultOf(this.path, fault));
+        else this.fail(fault);
       }
-      yield* this.remove(place);
+      if (place.mayExist) yield* this.remove(place);
     }
+  }
+
+  private fail(fault: Fault): void {
+    this.owesChild = false;
+    this.end(lockFaultOf(this.path, fault));
   }
 
   /** Gives up the lock, or the wait for it. */
   end(reason: LockFault): void {
     const isFirst = this.state !== "ended";
     this.state = "ended";
+    this.context.order.leave(this);
     if (isFirst) this.events.ended(reason);
     this.wake?.();
+  }
+
+  turnCame(previous: string | undefined): void {
+    this.previous ??= previous;
+    // Later, so that closing a client does not let each of its waiters begin before it ends.
+    this.context.clock.soon(() => {
+      if (this.place?.mayExist === false) this.wake?.();
+    });
+  }
+
+  /** A holder keeps the lock until its lease lapses. */
+  leaseRefused(fault: Fault): void {
+    if (this.state === "waiting") this.fail(fault);
   }
 
   leaseRenewed(): void {
@@ -110,6 +153,7 @@ export class Contender {
   /** A holder ends, and a waiter queues again. */
   private lose(why: string): void {
     if (this.place !== undefined) this.place.isLost = true;
+    if (this.state === "waiting") this.context.order.join(this);
     if (this.state === "holding") this.end(new LockFault("lock-lost", `lock ${this.path} was lost: ${why}`));
     else this.wake?.();
   }
@@ -119,19 +163,32 @@ export class Contender {
   }
 
   private *enqueue(place: Place): Task<void> {
-    const { metadata, owner } = this.context;
+    const { metadata, owner, order, window } = this.context;
     const path = `${this.path}/${place.prefix}`;
-    while (place.name === undefined && this.isKept(place)) {
+    const isWanted = (): boolean => this.isKept(place) || this.owesChild;
+    const create: Call<string> = (done) => {
+      place.mayExist = true;
+      metadata.create(path, owner, "ephemeral-sequential", done);
+    };
+    while (this.isKept(place) && !order.isNext(this)) yield* this.sleep();
+    while (place.name === undefined && isWanted()) {
       try {
-        const created = yield* wait<string>((done) =>
-          metadata.create(path, owner, "ephemeral-sequential", done),
-        );
-        place.name = created.slice(this.path.length + 1);
+        const created = yield* this.owesChild
+          ? this.request(path, create)
+          : wait<string | undefined>((done) => window.begin(path, isWanted, create, done));
+        if (created !== undefined) place.name = created.slice(this.path.length + 1);
+        this.owesChild = false;
       } catch (fault) {
         if (!isMetadataFault(fault, "no-node")) throw fault;
-        yield* createParents(metadata, path, (parent, done) => metadata.createContainer(parent, done));
+        place.mayExist = false;
+        if (!isWanted()) return;
+        this.owesChild = true;
+        yield* createParents(metadata, path, (parent, done) =>
+          window.send(parent, (sent) => metadata.createContainer(parent, sent), done),
+        );
       }
     }
+    if (this.isKept(place)) order.leave(this, place.name);
   }
 
   /** Waits for the lock and holds it, until the contender ends or loses its place. */
@@ -153,8 +210,9 @@ export class Contender {
 
   private *watchOwn(place: Place): Task<void> {
     let hasFired = false;
-    const { stat } = yield* wait<Znode>((done) =>
-      this.context.metadata.get(`${this.path}/${place.name}`, done, ({ type }) => {
+    const path = `${this.path}/${place.name}`;
+    const { stat } = yield* this.request<Znode>(path, (done) =>
+      this.context.metadata.get(path, done, ({ type }) => {
         hasFired = true;
         place.token = undefined;
         if (place !== this.place || !this.isKept(place)) return;
@@ -169,13 +227,19 @@ export class Contender {
   /** Takes the lock, or waits until that may be possible. A stale list is safe: those ahead can only leave. */
   private *advance(place: Place, name: string): Task<void> {
     const { lease, watches } = this.context;
+    const known = this.previous;
+    this.previous = undefined;
+    if (known !== undefined && this.waits)
+      return yield* this.sleep((done) => watches.onChange(`${this.path}/${known}`, done));
     const queue = yield* this.queue();
     this.ahead = positionIn(queue, name);
     const previous = queue[this.ahead - 1]?.name;
     // A deletion of the own znode fires its watch before a list can show it.
     if (place.token === undefined || !this.isKept(place)) return;
     this.backoff.reset();
-    if (previous !== undefined)
+    if (previous !== undefined && !this.waits)
+      this.end(new LockFault("timeout", `lock ${this.path} is held`));
+    else if (previous !== undefined)
       yield* this.sleep((done) => watches.onChange(`${this.path}/${previous}`, done));
     else if (!lease.isFresh) yield* this.sleep();
     else {
@@ -194,8 +258,9 @@ export class Contender {
           place.name ??
           (yield* readCurrent(metadata, () => this.queue())).find((one) => one.name.startsWith(place.prefix))
             ?.name;
+        const path = `${this.path}/${name}`;
         if (name !== undefined)
-          yield* wait<void>((done) => metadata.remove(`${this.path}/${name}`, anyVersion, done));
+          yield* this.request<void>(path, (done) => metadata.remove(path, anyVersion, done));
         return;
       } catch (error) {
         const fault = asFault(error);
@@ -204,6 +269,10 @@ export class Contender {
         yield* this.backOff();
       }
     }
+  }
+
+  private request<T>(path: string, call: Call<T>): Task<T> {
+    return wait((done) => this.context.window.send(path, call, done));
   }
 
   private queue(): Task<Queue> {

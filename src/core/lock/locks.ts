@@ -1,8 +1,10 @@
 import { type Done, runTask } from "../base/task.ts";
 import { isShutdown, rethrowBug } from "../io/faults.ts";
+import { CallOrder } from "./call-order.ts";
 import { Contender, type ContenderEvents, type LockContext } from "./contender.ts";
 import { closedFault, type LockFault, lockFaultOf } from "./fault.ts";
 import type { LockPorts } from "./lock-ports.ts";
+import { RequestWindow } from "./request-window.ts";
 import { SessionLease } from "./session-lease.ts";
 import { SharedQueues } from "./shared-queues.ts";
 import { SharedWatches } from "./shared-watches.ts";
@@ -17,6 +19,7 @@ export class Locks {
   private readonly context: LockContext;
   /** Those that may have a znode. */
   private readonly contenders = new Set<Contender>();
+  private calls = 0;
   private isClosed = false;
 
   /**
@@ -25,15 +28,19 @@ export class Locks {
    */
   constructor(ports: LockPorts, client: { readonly id: string; readonly owner: string }) {
     let [ids, draws] = [0, 0];
+    const window = new RequestWindow(ports.clock);
     this.context = {
       ...ports,
+      window,
+      order: new CallOrder(),
       lease: new SessionLease(ports, {
         isWanted: () => this.contenders.size > 0,
         renewed: () => this.each((contender) => contender.leaseRenewed()),
         lapsed: () => this.each((contender) => contender.leaseLapsed()),
+        refused: (fault) => this.each((contender) => contender.leaseRefused(fault)),
       }),
-      queues: new SharedQueues(ports.metadata),
-      watches: new SharedWatches(ports.metadata),
+      queues: new SharedQueues(ports.metadata, window),
+      watches: new SharedWatches(ports.metadata, window),
       owner: new TextEncoder().encode(client.owner),
       newId: () => `${client.id}-${++ids}`,
       jitter: () => ports.random.draw("lock.retry", draws++),
@@ -49,10 +56,24 @@ export class Locks {
     for (const contender of [...this.contenders]) visit(contender);
   }
 
-  /** Queues for the lock at a path from `lockPath`. @throws LockFault closed. */
-  acquire(path: string, events: LockEvents): Contender {
+  /** Whether the session is certain to exist. If not, the holders end once its timer fires, or at `checkLease`. */
+  get hasLease(): boolean {
+    return this.context.lease.isValid;
+  }
+
+  /** Ends the holders now if the lease has lapsed, although the event loop has not reached its timer. */
+  checkLease(): void {
+    if (!this.hasLease) this.each((contender) => contender.leaseLapsed());
+  }
+
+  /**
+   * Queues for the lock at a path from `lockPath`.
+   * @param waits see `LockRequest`.
+   * @throws LockFault closed.
+   */
+  acquire(path: string, events: LockEvents, waits = true): Contender {
     if (this.isClosed) throw closedFault();
-    const contender = new Contender(this.context, path, events);
+    const contender = new Contender(this.context, { path, number: ++this.calls, waits }, events);
     this.contenders.add(contender);
     runTask(contender.run(), (error) => {
       rethrowBug(error);

@@ -1,7 +1,8 @@
 import type { Task } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
-import { currentStat } from "../io/current-metadata.ts";
+import { readCurrent } from "../io/current-metadata.ts";
+import { isMetadataFault, type MetadataFault } from "../io/metadata.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import type { LockPorts } from "./lock-ports.ts";
 
@@ -13,6 +14,8 @@ export interface LeaseEvents {
   isWanted(): boolean;
   renewed(): void;
   lapsed(): void;
+  /** The servers do not let this client renew it. */
+  refused(fault: MetadataFault): void;
 }
 
 /**
@@ -49,6 +52,10 @@ export class SessionLease {
     });
   }
 
+  get isValid(): boolean {
+    return this.ports.clock.monotonic() < this.validUntil;
+  }
+
   /** Whether a lock may be granted. A lease that would lapse before its next renewal is not enough. */
   get isFresh(): boolean {
     return this.ports.clock.monotonic() + this.interval < this.validUntil;
@@ -73,7 +80,13 @@ export class SessionLease {
       return;
     }
     const sentAt = clock.monotonic();
-    yield* currentStat(metadata, "/zookeeper");
+    try {
+      // The sync is the renewal. A read would need a permission.
+      yield* readCurrent(metadata, function* () {});
+    } catch (fault) {
+      if (isMetadataFault(fault, "not-authorised")) this.events.refused(fault as MetadataFault);
+      throw fault;
+    }
     if (this.renewals.isStopped) return;
     const { sessionTimeout } = metadata;
     // Before the first renewal there are only pings, six per timeout. The leader has collected one within the last third.

@@ -1,5 +1,6 @@
 import type { Done } from "../base/task.ts";
 import { isMetadataFault, type Metadata } from "../io/metadata.ts";
+import type { RequestWindow } from "./request-window.ts";
 
 /**
  * Waits for znodes to change. A watch cannot be removed, so waiters share one: otherwise a client that keeps trying a
@@ -7,11 +8,13 @@ import { isMetadataFault, type Metadata } from "../io/metadata.ts";
  */
 export class SharedWatches {
   private readonly metadata: Metadata;
+  private readonly window: RequestWindow;
   /** The paths whose watch is set or being set. */
   private readonly waiting = new Map<string, Set<Done<void>>>();
 
-  constructor(metadata: Metadata) {
+  constructor(metadata: Metadata, window: RequestWindow) {
     this.metadata = metadata;
+    this.window = window;
   }
 
   /**
@@ -33,10 +36,10 @@ export class SharedWatches {
     };
     this.waiting.set(path, waiters);
     // Unlike `exists`, this leaves no watch on a znode that is gone.
-    this.metadata.get(
+    this.window.send(
       path,
+      (sent) => this.metadata.get(path, sent, () => fire()),
       (error) => error && fire(error),
-      () => fire(),
     );
     return waiters;
   }

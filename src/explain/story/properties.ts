@@ -101,6 +101,18 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Each holder of a lock gets a higher token than those before it.",
   },
+  "lock-order": {
+    subject: "service",
+    sentence: "The callers of one client get a lock in the order of their calls.",
+  },
+  "lock-kept": {
+    subject: "service",
+    sentence: "Without a fault, a holder keeps its lock.",
+  },
+  "lock-containers": {
+    subject: "service",
+    sentence: "A cancelled call leaves no container that the servers would keep.",
+  },
   "lock-orphans": {
     subject: "service",
     sentence: "A client that has given up a lock leaves no znode in its queue.",

@@ -47,10 +47,10 @@ const regimes: Readonly<Record<Regime, (duration: Micros) => FaultRanges>> = {
   "single-client": () => ({ "load.clients": 1 }),
   "large-state": () => ({ "load.largeState": 1, "load.entryBytesMax": [2 * kibibyte, 4 * kibibyte] }),
   "unequal-limits": () => ({ "process.limitsSpread": 3 }),
-  // From 1 to 10 Mbit/s.
-  "thin-client-links": () => ({ "client.bytesPerSecond": [125_000, 1_250_000] }),
+  // From 1 to 2 Mbit/s.
+  "thin-client-links": () => ({ "client.bytesPerSecond": [125_000, 250_000] }),
   "slow-lookups": () => ({ "client.lookupMax": [500 * millisecond, 5 * second] }),
-  "paused-clients": () => ({ "client.pause": [0.002, 0.02], "client.pauseMax": [second, 6 * second] }),
+  "paused-clients": () => ({ "client.pause": [0.002, 0.04], "client.pauseMax": [3 * second, 12 * second] }),
   "blocking-handlers": () => ({
     "client.block": [0.2, 1],
     "client.blockMax": [20 * millisecond, 400 * millisecond],
@@ -62,7 +62,7 @@ const regimes: Readonly<Record<Regime, (duration: Micros) => FaultRanges>> = {
 /** With all regimes allowed, about half of the runs have none, and one in seven has several. */
 const regimeOneIn = 10;
 /** Most faults of clients need two conditions at once, such as large payloads on a thin link. */
-const clientRegimeOneIn = 3;
+const clientRegimeOneIn = 2;
 
 /** Picks the regimes of a run. @returns their settings. */
 export function drawRegimes(

@@ -151,8 +151,12 @@ export function checkedTimeoutMs(timeoutMs: number, what = "timeoutMs"): number 
 /** @throws LogError bad-configuration. */
 export function checkedZkServers(given: string | undefined): string {
   const servers = checkedText("zkServers", given ?? "127.0.0.1:2181");
-  if (/^[^\s,/]+:\d{1,5}(,[^\s,/]+:\d{1,5})*$/.test(servers)) return servers;
-  throw new LogError("bad-configuration", `zkServers is ${shown(servers)}; allowed: host:port,...`);
+  const ports = servers.split(",").map((server) => Number(/^[^\s/]+:(\d{1,5})$/.exec(server)?.[1]));
+  if (ports.every((port) => port >= 1 && port <= 65_535)) return servers;
+  throw new LogError(
+    "bad-configuration",
+    `zkServers is ${shown(servers)}; allowed: host:port,..., with ports from 1 to 65535`,
+  );
 }
 
 /** @throws LogError bad-configuration, so that the truthy string "false" cannot enable anything. */
@@ -202,7 +206,7 @@ export function checkedText(what: string, value: string): string {
  * @throws LogError bad-configuration.
  */
 export function checkedSignal(
-  options: { readonly signal?: AbortSignal },
+  options: { readonly signal?: AbortSignal | undefined },
   names: readonly string[] = [],
 ): AbortSignal | undefined {
   checkKeys(checkedObject("options", options), [...names, "timeoutMs", "signal"]);

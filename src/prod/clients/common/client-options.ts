@@ -15,22 +15,22 @@ export interface LogClientOptions {
    * As in `dLegerPeers`: `n0-127.0.0.1:40911;n1-...`, or the address of one node or more: `127.0.0.1:40911`. By default
    * the three nodes of `npm start`.
    */
-  readonly peers?: string;
+  readonly peers?: string | undefined;
   /** By default `default`. */
-  readonly group?: string;
+  readonly group?: string | undefined;
   /** The default timeout of calls; by default 10,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** Identifies this client in the nodes' logs. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** The expected cluster id, as 32 hex digits. By default any cluster is accepted. */
-  readonly cluster?: string;
+  readonly cluster?: string | undefined;
   /**
    * By default appends use a session, so that an append whose response was lost is retried and stored exactly
    * once. With false, such an append fails with `outcome-unknown`, and the first append saves a round trip.
    */
   readonly sessions?: boolean;
   /** Encrypts connections and authenticates this client. Without it, all traffic is plaintext. */
-  readonly tls?: TlsOptions;
+  readonly tls?: TlsOptions | undefined;
 }
 
 export const defaultTimeoutMs = 10_000;
@@ -51,9 +51,9 @@ type Signal = typeof globalThis extends { AbortSignal: { prototype: infer Given 
 /** The options that limit how long a call waits. */
 export interface CallOptions {
   /** The longest time to wait. By default the client's `timeoutMs`. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** An `AbortSignal` that cancels the call. If it is already aborted, the call does nothing. */
-  readonly signal?: Signal;
+  readonly signal?: Signal | undefined;
 }
 
 /** The options of `QuorumServer.query`. */
@@ -98,9 +98,9 @@ export interface TailOptions {
    */
   readonly copy?: boolean;
   /** With `follow: false`, how long to wait for the next entries. By default the client's timeout. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** Aborting it makes the loop throw LogError `cancelled`. */
-  readonly signal?: Signal;
+  readonly signal?: Signal | undefined;
 }
 
 /** A committed entry, as it is delivered to readers of the log. */

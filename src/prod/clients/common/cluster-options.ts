@@ -7,14 +7,14 @@ export type ClusterTls = "all" | "metadata" | "bookies" | "none";
 /** How a client of ledgers, streams or locks authenticates. */
 export interface ClusterOptions {
   /** The CA, and this client's certificate and key: paths of PEM files, or their contents. */
-  readonly tls?: TlsOptions;
+  readonly tls?: TlsOptions | undefined;
   /**
    * Which connections to metadata servers and bookies use `tls`. There is no fallback to plaintext. A
    * `StreamClient` always uses it for write proxies. Default: `all`.
    */
-  readonly clusterTls?: ClusterTls;
+  readonly clusterTls?: ClusterTls | undefined;
   /** The SASL login for the metadata servers, or the path of a JAAS file with a section `Client`. */
-  readonly login?: string | { readonly user: string; readonly password: string };
+  readonly login?: string | { readonly user: string; readonly password: string } | undefined;
   /** Creates znodes that only the user of `login` may access. Default: false. */
   readonly zkEnableSecurity?: boolean;
 }

@@ -155,8 +155,11 @@ export class LedgerClient {
   }
 }
 
-type ClientSettings = Required<Pick<LedgerClientOptions, "zkServers" | "ledgersRoot" | "zkTimeoutMs">> &
-  Pick<CallLimits, "timeoutMs">;
+interface ClientSettings extends Pick<CallLimits, "timeoutMs"> {
+  readonly zkServers: string;
+  readonly ledgersRoot: string;
+  readonly zkTimeoutMs: number;
+}
 
 function checkedClient(options: LedgerClientOptions): ClientSettings {
   checkKeys(checkedObject("options", options), clientOptionNames);

@@ -10,11 +10,11 @@ export interface LedgerClientOptions extends ClusterOptions {
    */
   readonly zkServers?: string;
   /** The root znode of the cluster's ledgers. By default `/ledgers`. */
-  readonly ledgersRoot?: string;
+  readonly ledgersRoot?: string | undefined;
   /** The metadata session timeout. By default 10,000. */
-  readonly zkTimeoutMs?: number;
+  readonly zkTimeoutMs?: number | undefined;
   /** The default timeout of calls. Without it, a call fails only when its servers are found unavailable. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 export const clientOptionNames: readonly (keyof LedgerClientOptions)[] = [
@@ -111,7 +111,7 @@ export interface LedgerRange extends CallOptions {
    */
   readonly copy?: boolean;
   /** Without `follow`, how long to wait for the next entry. By default the client's timeout. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 export const rangeNames: readonly (keyof LedgerRange)[] = ["from", "after", "to", "follow", "copy"];

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { LogError } from "../../../core/base/errors.ts";
@@ -22,11 +23,12 @@ import type { CallOptions } from "../common/client-options.ts";
 import { readAccess } from "../common/cluster-access.ts";
 import { clusterOptionNames } from "../common/cluster-options.ts";
 import { warnOnce } from "../common/command-access.ts";
+import { checkingLease } from "../common/leased-signal.ts";
 import { waitForMetadata } from "../metadata/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/zookeeper-metadata.ts";
 import type { Lock, LockClientOptions } from "./lock-options.ts";
 
-/** How long the first call waits for a metadata server. */
+/** How long the first call waits for a metadata server, and the default timeout of `tryAcquire`. */
 const connectMsMax = 10_000;
 
 /**
@@ -81,16 +83,33 @@ export class LockClient {
    * @throws LockFault timeout, cancelled, closed, unavailable, not-authorised, bad-arguments.
    */
   async acquire(name: string, options?: CallOptions): Promise<Lock> {
+    return (await this.request(name, options, true)) as Lock;
+  }
+
+  /**
+   * Acquires the lock only if no other caller holds or awaits it. It waits for the servers, by default for 10 s.
+   * @returns undefined if the lock is not free.
+   * @throws LockFault as `acquire` does.
+   */
+  async tryAcquire(name: string, options?: CallOptions): Promise<Lock | undefined> {
+    return await this.request(name, options, false);
+  }
+
+  private request(name: string, options: CallOptions | undefined, waits: boolean): Promise<Lock | undefined> {
     const path = lockPath(argument(() => checkedText("the lock's name", name)));
-    const limits = argument(() => checkedLimits(options, this.timeoutMs));
-    return await this.calls.runAfter<void, Lock>(
+    const limits = argument(() =>
+      checkedLimits(options, this.timeoutMs ?? (waits ? undefined : connectMsMax)),
+    );
+    return this.calls.runAfter<void, Lock | undefined>(
       { ...limits, waitingFor: () => this.metadata.awaited },
       () => this.connected(),
-      (_, done, call) => this.contend(path, done, call),
+      (_, done, call) => this.contend(path, waits, done, call),
     );
   }
 
-  private contend(path: string, done: Done<Lock>, call: RunningCall): void {
+  private contend(path: string, waits: boolean, done: Done<Lock | undefined>, call: RunningCall): void {
+    // The listeners of the signal run in the caller's context, and not in that of the connection.
+    const inCallersContext = AsyncLocalStorage.snapshot();
     const controller = new AbortController();
     let removed: (fault: LockFault | undefined) => void;
     const removal = new Promise<LockFault | undefined>((resolve) => {
@@ -101,25 +120,36 @@ export class LockClient {
       contender.end(new LockFault("released", `lock ${path} was released`));
       return this.awaitRemoval(removal, options);
     };
-    const contender = this.locks.acquire(path, {
-      acquired: (token) =>
-        done(undefined, {
-          token,
-          signal: controller.signal,
-          release,
-          [Symbol.asyncDispose]: () => release(),
-        }),
-      ended: (reason) => {
-        controller.abort(reason);
-        // An interrupted call has its own error.
-        if (reason.code !== "cancelled") done(reason, undefined as never);
+    const contender = this.locks.acquire(
+      path,
+      {
+        acquired: (token) =>
+          done(undefined, {
+            token,
+            signal: checkingLease(controller.signal, () => this.checkLease()),
+            release,
+            [Symbol.asyncDispose]: () => release(),
+          }),
+        ended: (reason) => {
+          inCallersContext(() => controller.abort(reason));
+          // Until the znode of a failed attempt is gone, the lock would look busy to the caller's next one.
+          if (reason.code === "timeout") void removal.then(() => done(undefined, undefined));
+          // An interrupted call has its own error.
+          else if (reason.code !== "cancelled") done(reason, undefined);
+        },
+        removed: (fault) => removed(fault),
       },
-      removed: (fault) => removed(fault),
-    });
+      waits,
+    );
     call.waitingFor = () =>
       this.metadata.awaited ??
       `lock ${path}${contender.ahead ? `, at position ${contender.ahead} of its queue` : ""}`;
     call.abandon = () => void contender.end(new LockFault("cancelled", "the caller has stopped waiting"));
+  }
+
+  private checkLease(): void {
+    this.turns.enter();
+    this.locks.checkLease();
   }
 
   private async awaitRemoval(removal: Promise<LockFault | undefined>, options?: CallOptions): Promise<void> {

@@ -13,9 +13,9 @@ export interface LockClientOptions extends ClusterOptions {
    * The session timeout: the locks of a process that has died are free after about this long. The servers may grant
    * another. By default 10,000.
    */
-  readonly zkTimeoutMs?: number;
+  readonly zkTimeoutMs?: number | undefined;
   /** The default timeout of `acquire`. Without it, `acquire` waits until the lock is free. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** A lock that `LockClient.acquire` has acquired. Disposal releases it. */
@@ -24,7 +24,7 @@ export interface Lock {
   readonly token: bigint;
   /**
    * An `AbortSignal` that is aborted when the lock is lost or released, with a `LockFault` as its reason. Unless the
-   * process stalls or the lock's znode is deleted by hand, that happens before another client can acquire the lock.
+   * lock's znode is deleted by hand, it reads as aborted before another client can acquire the lock.
    */
   readonly signal: NonNullable<CallOptions["signal"]>;
   /**

@@ -14,6 +14,7 @@ import { ustring } from "../../../core/metadata/jute.ts";
 import { type Acl, createRequest, requestHeader } from "../../../core/metadata/records.ts";
 import type { ServerList } from "../../../core/metadata/server-list.ts";
 import type { WatchedConnection } from "../../../core/metadata/server-watchdog.ts";
+import { startConnectTimer } from "../../platform/wire/connect-timer.ts";
 import { framed } from "../../platform/wire/start-tls.ts";
 import { type ClusterAccess, plainAccess } from "../common/cluster-access.ts";
 import { protectedAcl } from "./protect-tree.ts";
@@ -33,7 +34,6 @@ interface ConnectionManager {
   watcherManager: WatcherManager;
   /** The library resets it when a session opens. */
   serverAttempts: number;
-  connectTimeoutHandler: NodeJS.Timeout | null;
   connect(): void;
   setState(state: number): void;
   findNextServer(found: (server: Server) => void): void;
@@ -215,18 +215,21 @@ function dialWith(
   const dial = (server: Server): void => {
     if (isStopped) return;
     const socket = dialler.dial(server, {
-      connected: () => connection.onSocketConnected(),
+      connected: () => {
+        stopTimer();
+        connection.onSocketConnected();
+      },
       data: (chunk) => connection.onSocketData(chunk),
     });
-    const timer = setTimeout(() => socket.destroy(), connection.connectTimeout);
+    const stopTimer = startConnectTimer(socket, {
+      host: server.host,
+      timeoutMs: connection.connectTimeout,
+      timedOut: () => socket.destroy(),
+    });
     connection.socket = socket;
     dialled?.({ socket, probe: (done) => dialler.probe(server, socket.remoteAddress, done) });
-    connection.connectTimeoutHandler = timer;
     socket.on("drain", () => connection.onSocketDrain());
-    socket.on("close", (hasError) => {
-      clearTimeout(timer);
-      connection.onSocketClosed(hasError);
-    });
+    socket.on("close", (hasError) => connection.onSocketClosed(hasError));
   };
   connection.connect = () => {
     if (isStopped) return;

@@ -21,15 +21,13 @@ export async function waitForMetadata(
   const until = performance.now() + msMax;
   let cause: Error | undefined;
   const isRefused = (): boolean => metadata.refusal?.isCertain === true;
+  // The root may be protected, although the client has every right that it needs.
+  const hasResponse = (): boolean =>
+    cause === undefined || (isMetadataFault(cause, "not-authorised") && !isRefused());
   const poll = async (): Promise<boolean> => {
     do cause = await new Promise<Error | undefined>((resolve) => metadata.exists("/", resolve));
-    while (
-      cause !== undefined &&
-      !isMetadataFault(cause, "closed") &&
-      !isRefused() &&
-      performance.now() < until
-    );
-    return cause === undefined;
+    while (!hasResponse() && !isMetadataFault(cause, "closed") && !isRefused() && performance.now() < until);
+    return hasResponse();
   };
   // A call waits for a connection for up to the session timeout, which may exceed our limit.
   let timer: NodeJS.Timeout | undefined;

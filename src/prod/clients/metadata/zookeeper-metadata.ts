@@ -94,6 +94,8 @@ export class ZookeeperMetadata implements Metadata {
    */
   private heardAt: Micros;
   private connectedAt: Micros = 0;
+  /** When the latest response arrived. */
+  private respondedAt: Micros = Number.NEGATIVE_INFINITY;
   private probe: Timer | undefined;
   private chosenAcl: ((path: string) => readonly Acl[] | undefined) | undefined;
 
@@ -256,7 +258,7 @@ export class ZookeeperMetadata implements Metadata {
     this.probe = this.clock.at(now + this.sessionTimeout / 6, () => {
       if (this.closed) return;
       // The time before this connection opened does not count against its server.
-      const silence = this.clock.monotonic() - Math.max(this.heardAt, this.connectedAt);
+      const silence = this.clock.monotonic() - Math.max(this.respondedAt, this.connectedAt);
       if (this.connected && silence > (this.sessionTimeout * 2) / 3) this.current.reconnect();
       else if (this.connected) this.ping();
       this.keepAlive();
@@ -331,7 +333,7 @@ export class ZookeeperMetadata implements Metadata {
 
   // ---- Calls
 
-  /** Makes one library call. `done` runs exactly once, in a later turn, and within the session timeout. */
+  /** Makes one library call. `done` runs exactly once, in a later turn, and at the latest after a session timeout of silence. */
   private call<T>(path: string, make: (client: Client, settle: Settle<T>) => void, done: Done<T>): void {
     const refuse = (fault: MetadataFault): void => this.clock.soon(() => done(fault, undefined as never));
     if (this.closed) return refuse(new MetadataFault("closed", path));
@@ -347,14 +349,19 @@ export class ZookeeperMetadata implements Metadata {
       this.identity?.withdraw(send);
       const fault = error === null || error === undefined ? undefined : faultOf(path, error);
       const hasResponse = fault === undefined || !localFaults.has(fault.code);
+      if (hasResponse) this.respondedAt = this.clock.monotonic();
       if (hasResponse && startedAt > this.heardAt) this.heardAt = startedAt;
       // The library fails its calls before it leaves a closed socket, and would write a retry to that socket.
       if (isSynchronous || fault?.code === "connection-lost") this.clock.soon(() => done(fault, value));
       else done(fault, value);
     };
-    const timer = this.clock.at(startedAt + this.sessionTimeout, () =>
-      end(new MetadataFault("connection-lost", path)),
-    );
+    // Responses arrive in order, so any other shows that this call is only queued.
+    const check = (): void => {
+      const dueAt = this.respondedAt + this.sessionTimeout;
+      if (this.clock.monotonic() < dueAt) timer = this.clock.at(dueAt, check);
+      else end(new MetadataFault("connection-lost", path));
+    };
+    let timer = this.clock.at(startedAt + this.sessionTimeout, check);
     const send = (): void => {
       try {
         make(this.current.client, (error, value) => {

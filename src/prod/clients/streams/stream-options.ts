@@ -8,9 +8,9 @@ export interface StreamClientOptions extends ClusterOptions {
   /** `distributedlog://HOST:PORT/PATH`. */
   readonly namespace: string;
   /** The default timeout of calls. Without it, a call fails only when its servers are found unavailable. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** The metadata session timeout, after which the client starts a new session. Default: 10,000. */
-  readonly zkTimeoutMs?: number;
+  readonly zkTimeoutMs?: number | undefined;
 }
 
 /** A record's position: a DLSN, or its text from `formatDlsn`. */
@@ -56,5 +56,5 @@ export interface ReadStreamOptions extends CallOptions {
   /**
    * With `follow: false`, how long to wait for the next records. Default: the client's timeout, or 30,000.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }

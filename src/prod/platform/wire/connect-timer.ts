@@ -6,7 +6,7 @@ interface ConnectTimerOptions {
   readonly host: string;
   readonly timeoutMs: number;
   /** See `ConnectionEvents.progress`. */
-  progress(): void;
+  progress?(): void;
   timedOut(): void;
 }
 
@@ -20,7 +20,7 @@ export function startConnectTimer(socket: net.Socket, options: ConnectTimerOptio
   let isSlow = false;
   const report = (): void => {
     isSlow = true;
-    progress();
+    progress?.();
   };
   const needsLookup = net.isIP(host) === 0;
   let timer = needsLookup
@@ -29,7 +29,7 @@ export function startConnectTimer(socket: net.Socket, options: ConnectTimerOptio
   const resolved = (): void => {
     clearInterval(timer);
     timer = setTimeout(timedOut, timeoutMs);
-    if (isSlow) progress();
+    if (isSlow) progress?.();
   };
   const stop = (): void => {
     clearTimeout(timer);

@@ -1,4 +1,4 @@
-import type { Micros } from "../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { ServiceWorld } from "../../engine/service.ts";
 import type { ReplicatedEnsemble } from "../metadata/replicated-ensemble.ts";
 
@@ -6,7 +6,13 @@ const explanations = {
   "lock-exclusion": "A holder's signal must be aborted before another client acquires the lock.",
   "lock-tokens": "A resource could accept the writes of an earlier holder, or refuse those of this one.",
   "lock-orphans": "A znode that no contender knows blocks its lock for the rest of the session.",
+  "lock-order": "The callers of one client must get a lock in the order of their calls.",
+  "lock-kept": "Only a fault may take a lock from its holder. The client's own requests must not.",
+  "lock-containers": "Servers delete only containers that have had a child, so this one remains for ever.",
 } as const;
+
+/** Below it, a client has several contenders for each lock. */
+export const burstsPath = "/locks/bursts";
 
 /** From an acquisition until its signal is aborted. */
 export interface Tenure {
@@ -14,6 +20,10 @@ export interface Tenure {
   readonly client: string;
   readonly token: bigint;
   readonly znode: string;
+  /** Whether its signal would read as aborted, although its stalled process has not noticed. */
+  hasLapsed(): boolean;
+  /** The client that has acquired the lock during that stall. */
+  successor?: string;
 }
 
 /** Checks what the holders of locks observe. A client has one contender per lock at a time. */
@@ -34,14 +44,15 @@ export class LockHistory {
     ensemble.observe((path) => this.changed(path));
   }
 
-  private fail(checker: keyof typeof explanations, lock: string, problem: string): void {
+  fail(checker: keyof typeof explanations, lock: string, problem: string): void {
     const message = `lock ${lock}: ${problem}`;
     this.world.fail({ checker, kind: "safety", message, explanation: explanations[checker], about: [lock] });
   }
 
   private changed(path: string): void {
     const owner = new TextDecoder().decode(this.ensemble.view(path)?.znode.data ?? undefined);
-    if (owner) this.created(path.slice(0, path.lastIndexOf("/")), owner, path);
+    if (owner && !path.startsWith(burstsPath))
+      this.created(path.slice(0, path.lastIndexOf("/")), owner, path);
     for (const tenure of this.tenures) if (tenure.znode === path) this.expectEndIfDeposed(tenure);
   }
 
@@ -60,7 +71,7 @@ export class LockHistory {
     this.world.world.count("lock-holder-deposed");
     const limit: Micros = this.ensemble.sessionTimeout;
     this.world.at(this.world.now() + limit, () => {
-      if (this.tenures.has(tenure))
+      if (this.tenures.has(tenure) && !tenure.hasLapsed())
         this.fail(
           "lock-exclusion",
           tenure.lock,
@@ -73,13 +84,18 @@ export class LockHistory {
     for (const znode of znodes) this.condemned.add(znode);
   }
 
-  acquired(lock: string, client: string, token: bigint): Tenure {
-    const tenure = { lock, client, token, znode: this.newestZnodes.get(`${lock} ${client}`) ?? "" };
+  acquired(lock: string, client: string, token: bigint, hasLapsed: () => boolean): Tenure {
+    const tenure = {
+      lock,
+      client,
+      token,
+      hasLapsed,
+      znode: this.newestZnodes.get(`${lock} ${client}`) ?? "",
+    };
     const highest = this.highestTokens.get(lock) ?? -1n;
     if (!this.isDeposed(tenure)) {
-      const rival = [...this.tenures].find((other) => other.lock === lock && !this.isDeposed(other));
-      if (rival !== undefined)
-        this.fail("lock-exclusion", lock, `${client} acquires it while ${rival.client} holds it`);
+      for (const rival of this.tenures)
+        if (rival.lock === lock && !this.isDeposed(rival)) this.expectLapsed(rival, client);
       if (token <= highest)
         this.fail("lock-tokens", lock, `${client} gets the token ${token} after ${highest}`);
     }
@@ -90,7 +106,22 @@ export class LockHistory {
     return tenure;
   }
 
+  /** A stalled holder cannot abort its signal in time, but that must read as aborted from now on. */
+  private expectLapsed(tenure: Tenure, successor: string): void {
+    if (!this.tenures.has(tenure)) return;
+    tenure.successor = successor;
+    if (tenure.hasLapsed())
+      this.world.at(this.world.now() + millisecond, () => this.expectLapsed(tenure, successor));
+    else
+      this.fail(
+        "lock-exclusion",
+        tenure.lock,
+        `${successor} has acquired it while ${tenure.client} holds it`,
+      );
+  }
+
   aborted(tenure: Tenure): void {
+    if (tenure.successor !== undefined) this.expectLapsed(tenure, tenure.successor);
     this.tenures.delete(tenure);
   }
 

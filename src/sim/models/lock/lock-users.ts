@@ -9,6 +9,7 @@ import type { ClientHost } from "../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
 import { ReplicatedEnsemble } from "../metadata/replicated-ensemble.ts";
+import { LockBurst } from "./lock-bursts.ts";
 import { LockHistory, type Tenure } from "./lock-history.ts";
 
 const paths = ["/locks/leader", "/locks/orders/1"];
@@ -32,9 +33,11 @@ class LockUsers implements SimService {
   private readonly lostResponses: ServiceFault;
   /** The loops that have yet to acquire their lock after the faults have ended. */
   private readonly unfinished = new Set<string>();
+  private readonly longHoldOneIn: number;
   private isFinished = false;
 
-  constructor(world: ServiceWorld) {
+  constructor(world: ServiceWorld, longHoldOneIn: number) {
+    this.longHoldOneIn = longHoldOneIn;
     this.world = world;
     this.ensemble = new ReplicatedEnsemble(world.machines["server"] ?? []);
     this.roles = { server: this.ensemble.role };
@@ -49,6 +52,7 @@ class LockUsers implements SimService {
 
   start(): void {
     for (let count = this.world.clients || 3; count > 0; count--) this.startUser();
+    if (this.world.hasFreshClients) runSteps(this.makeBursts());
     const operator = this.ensemble.connect(this.world.client());
     const deletions = new ServiceFault(this.world, "lockDeletion", () => this.isFinished);
     deletions.repeat(({ choose }) => {
@@ -64,6 +68,17 @@ class LockUsers implements SimService {
         );
       });
     });
+  }
+
+  private *makeBursts(): Task<void> {
+    const { clock } = this.world.client();
+    const loop = "a new client has not finished its burst of calls";
+    this.unfinished.add(loop);
+    while (!this.isFinished) {
+      yield* pause(clock, 6 * second);
+      yield* new LockBurst(this.world, this.ensemble, this.history).run();
+    }
+    this.unfinished.delete(loop);
   }
 
   private startUser(): void {
@@ -109,30 +124,45 @@ class LockUsers implements SimService {
       });
     emit("waits for");
     if (this.lostResponses.strikes()) this.cutOff(host, "responses", dice.between(second, 3 * second));
-    const contender = locks.acquire(path, {
-      acquired: (token) => {
-        emit("acquires", { token: String(token) });
-        tenure = this.history.acquired(path, name, token);
-        const isCutOff = this.partitions.strikes();
-        const isLong = isCutOff || (!this.isFinished && dice.oneIn(16));
-        if (isCutOff)
-          this.world.at(this.world.now() + dice.below(2 * second), () =>
-            this.cutOff(host, "all", dice.between(second, 9 * second)),
+    const waits = this.isFinished || !dice.oneIn(6);
+    const contender = locks.acquire(
+      path,
+      {
+        acquired: (token) => {
+          emit("acquires", { token: String(token) });
+          tenure = this.history.acquired(
+            path,
+            name,
+            token,
+            () => host.process.cpu !== undefined && !locks.hasLease,
           );
-        endAfter(isLong ? dice.between(3 * second, 10 * second) : dice.below(100 * millisecond), "released");
+          host.process.conditions?.runHandler();
+          const isCutOff = this.partitions.strikes();
+          const isLong = isCutOff || (!this.isFinished && dice.oneIn(this.longHoldOneIn));
+          if (isCutOff)
+            this.world.at(this.world.now() + dice.below(2 * second), () =>
+              this.cutOff(host, "all", dice.between(second, 9 * second)),
+            );
+          endAfter(
+            isLong ? dice.between(3 * second, 10 * second) : dice.below(100 * millisecond),
+            "released",
+          );
+        },
+        ended: ({ code, message }) => {
+          emit("gives up", { why: message });
+          if (code === "lock-lost") this.world.world.count("lock-lost");
+          if (tenure !== undefined) this.history.aborted(tenure);
+          if (!waits && code === "timeout") return;
+          if (!["cancelled", "released", "closed", "lock-lost"].includes(code)) throw new Error(message);
+        },
+        removed: (fault) => {
+          if (fault !== undefined) throw fault;
+          if (!user.isClosed) this.history.expectNoZnode(path, name);
+          done();
+        },
       },
-      ended: ({ code, message }) => {
-        emit("gives up", { why: message });
-        if (code === "lock-lost") this.world.world.count("lock-lost");
-        if (tenure !== undefined) this.history.aborted(tenure);
-        if (!["cancelled", "released", "closed", "lock-lost"].includes(code)) throw new Error(message);
-      },
-      removed: (fault) => {
-        if (fault !== undefined) throw fault;
-        if (!user.isClosed) this.history.expectNoZnode(path, name);
-        done();
-      },
-    });
+      waits,
+    );
     if (!this.isFinished && dice.oneIn(3))
       endAfter(dice.below(dice.pick([5, 100, 2_000]) * millisecond), "cancelled");
   }
@@ -160,4 +190,7 @@ class LockUsers implements SimService {
   }
 }
 
-export const lockUsers: CreateService = (world) => new LockUsers(world);
+export const lockUsers: CreateService = (world) => new LockUsers(world, 16);
+
+/** Most locks are held for longer than a session timeout, so that faults of a client strike a holder. */
+export const lockLeaders: CreateService = (world) => new LockUsers(world, 2);

@@ -99,6 +99,9 @@ export class SessionClient {
       opened: () => {
         if (wire === this.wire) this.handshake();
       },
+      progress: () => {
+        if (wire === this.wire) this.heardAt = this.host.clock.monotonic();
+      },
       frame: (frame) => {
         if (wire === this.wire) this.frame(frame);
       },

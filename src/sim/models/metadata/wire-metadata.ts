@@ -37,7 +37,7 @@ interface Request<T> {
 }
 
 interface Call {
-  readonly timer: Timer;
+  timer: Timer;
   send(): void;
   fail(code: MetadataFaultCode): void;
 }
@@ -57,6 +57,7 @@ export class WireMetadata implements LockMetadata {
   private isConnected = false;
   private isClosed = false;
   private heardAt: Micros;
+  private respondedAt: Micros = Number.NEGATIVE_INFINITY;
 
   /** @param timeout the session timeout, which the servers must grant. */
   constructor(host: SessionHost, servers: readonly Address[], timeout: Micros) {
@@ -69,6 +70,7 @@ export class WireMetadata implements LockMetadata {
       host,
       servers,
       timeoutMs: timeout / millisecond,
+      waitsWhileResponding: true,
       now: () => clock.monotonic(),
       events: {
         ready: (_, isNew) => this.connected(isNew),
@@ -76,6 +78,7 @@ export class WireMetadata implements LockMetadata {
         expired: () => this.expired(),
         heard: (sentAt) => {
           this.heardAt = Math.max(this.heardAt, sentAt);
+          this.respondedAt = clock.monotonic();
         },
         event: (event) => this.watches.fire(event),
       },
@@ -144,8 +147,13 @@ export class WireMetadata implements LockMetadata {
       call.timer.cancel();
       return this.calls.delete(call);
     };
+    const check = (): void => {
+      const dueAt = this.respondedAt + this.sessionTimeout;
+      if (this.isConnected && this.clock.monotonic() < dueAt) call.timer = this.clock.at(dueAt, check);
+      else call.fail("connection-lost");
+    };
     const call: Call = {
-      timer: this.clock.at(this.clock.monotonic() + this.sessionTimeout, () => call.fail("connection-lost")),
+      timer: this.clock.at(this.clock.monotonic() + this.sessionTimeout, check),
       send: () => this.send(type, request.put, (response) => finish() && complete(request, response, done)),
       fail: (code) => finish() && reject(code),
     };

@@ -38,6 +38,27 @@ describe("LockClient", function () {
       );
   });
 
+  it("needs no permission on the root or on /zookeeper", async () => {
+    const servers = new SecureCluster();
+    try {
+      await servers.metadata();
+      await servers.session(servers.plain, {}, async (zk) => {
+        await promised((done) => zk.create("/locks", new Uint8Array(0), "persistent", done));
+        const acl = [{ perms: 31, id: { scheme: "digest", id: `admin:${"A".repeat(27)}=` } }];
+        for (const path of ["/zookeeper", "/"])
+          await promised((done) => zk.setAcl(path, { acl, version: -1 }, done));
+      });
+      await using({ zkServers: servers.plain }, (client) => client.acquire("billing", { timeoutMs: 20_000 }));
+    } finally {
+      await servers.stop();
+    }
+  });
+
+  it("refuses a port that does not exist", () => {
+    for (const zkServers of ["a:72181", "a:2181,b:0"])
+      expect(() => new LockClient({ zkServers })).to.throw(LockFault, "ports from 1 to 65535");
+  });
+
   it("keeps a plain name under /locks, with the holder's process in its znode", async () => {
     await using({}, async (client) => {
       await client.acquire("billing");

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
@@ -40,6 +41,41 @@ export function lockSuite(server: () => string): void {
   const untilQueued = async (length: number): Promise<void> => {
     while ((await contenders()).length !== length) await sleep(10);
   };
+
+  it("grants a new lock in the order of the calls, while its parents are being created", async () => {
+    const client = open();
+    const [order, calls] = [[], []];
+    for (let caller = 0; caller < 20; caller++) {
+      calls.push(client.acquire(`${path}/a/b`).then((lock) => order.push(caller) && lock.release()));
+      await sleep(1);
+    }
+    await Promise.all(calls);
+    expect(order).to.deep.equal([...Array(20).keys()]);
+  });
+
+  it("tries a lock without waiting for its holder, and leaves no znode", async () => {
+    const [a, b] = [open(), open()];
+    const lock = await a.tryAcquire(path);
+    expect([await a.tryAcquire(path), await b.tryAcquire(path)]).to.deep.equal([undefined, undefined]);
+    expect(await contenders()).to.have.length(1);
+    await lock.release();
+    expect((await b.tryAcquire(path)).token > lock.token).to.equal(true);
+  });
+
+  it("shows a lapsed lease to a holder that has blocked its event loop @slow", async () => {
+    const { signal } = await open().acquire(path);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_000);
+    expect(() => signal.throwIfAborted()).to.throw("was lost");
+  });
+
+  it("aborts a signal in the asynchronous context of its own call", async () => {
+    const [client, tenant] = [open(), new AsyncLocalStorage()];
+    const { signal } = await tenant.run("holder", () => client.acquire(path));
+    const seen = [];
+    signal.addEventListener("abort", () => seen.push(tenant.getStore()));
+    await tenant.run("other", () => client.close());
+    expect(seen).to.deep.equal(["holder"]);
+  });
 
   it("grants a lock to one caller at a time, in order, with rising tokens", async () => {
     const [a, b] = [open(), open()];
