@@ -226,27 +226,6 @@ describe("a group that keeps only the latest part of its log", () => {
     expect(answers).to.deep.equal(Array(5).fill(first + 2));
   });
 
-  it("accepts the retry of a trim that failed while a member was down", () => {
-    const trimmed = new TrimmedGroup(8, 3, () => undefined);
-    const { cluster } = trimmed;
-    const away = cluster.nodes[2];
-    // After a restart, the leader has not heard which formats the absent member supports.
-    for (const node of cluster.nodes) cluster.crash(node, "kill");
-    for (const node of cluster.nodes) if (node !== away) cluster.start(node);
-    trimmed.run(5);
-    const leader = cluster.nodes.find((node) => node !== away && trimmed.groupOf(node).leader === node);
-    const answers = [];
-    const trim = () => {
-      trimmed.groupOf(leader).trim(1, (error) => answers.push(error?.code ?? "done"));
-      trimmed.run(2);
-    };
-    trim();
-    cluster.start(away);
-    trimmed.run(5);
-    trim();
-    expect(answers).to.deep.equal(["unavailable", "done"]);
-  });
-
   it("answers a trim that has nothing to delete while a snapshot is being written", () => {
     const trimmed = new TrimmedGroup(8, 3, () => undefined);
     const node = trimmed.cluster.nodes.find((one) => trimmed.groupOf(one).leader === one);
@@ -326,25 +305,5 @@ describe("a group that keeps only the latest part of its log", () => {
       "member",
       "member",
     ]);
-  });
-
-  it("keeps everything until every member has reported that it supports trimmed logs", () => {
-    let configured = false;
-    const trimmed = new TrimmedGroup(5, 3, () => (configured ? keeping : undefined));
-    configured = true;
-    const { cluster } = trimmed;
-    const others = cluster.nodes.slice(0, 2);
-    const last = cluster.nodes.filter((node) => !others.includes(node));
-    for (const node of cluster.nodes) cluster.crash(node, "kill");
-    for (const node of others) cluster.start(node);
-    trimmed.run(5);
-    expect(trimmed.append(300)).to.equal(300);
-    const firstGone = (): boolean[] =>
-      others.map((node) => !trimmed.filesOf(node).includes("segment-0000000000"));
-    expect(firstGone()).to.deep.equal([false, false]);
-    for (const node of last) cluster.start(node);
-    trimmed.run(5);
-    trimmed.append(200);
-    expect(firstGone()).to.deep.equal([true, true]);
   });
 });

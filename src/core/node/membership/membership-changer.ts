@@ -1,6 +1,7 @@
 import type { NodeId } from "../../base/brand.ts";
 import type { EntryContent } from "../../base/entry.ts";
 import { type FaultCode, LogError } from "../../base/errors.ts";
+import { formatUnconfirmed } from "../../base/releases.ts";
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import { changeContent } from "../../commitlog/group-entry.ts";
@@ -256,9 +257,11 @@ export class MembershipChanger {
 
   /** Why this node cannot make the change; undefined if it can. */
   private refusalOf(change: MembersChange): Refusal | undefined {
-    const { isLeader, observers } = this.options;
+    const { isLeader, identities, groupFormat, observers } = this.options;
     if (this.stopped) return { code: "stopping", why: "the node is stopping" };
     if (!isLeader()) return { code: "not-leader", why: "only the leader changes the membership" };
+    if (groupFormat() < trimmedFormatVersion && !identities.allSupport(trimmedFormatVersion))
+      return { code: "unavailable", why: formatUnconfirmed };
     if (change.kind === "remove" && observers.some(({ node }) => node === change.node)) {
       const cause = `the leader's configuration lists ${change.node} as an observer, so it would be added again`;
       return {

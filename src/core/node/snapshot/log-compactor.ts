@@ -1,5 +1,6 @@
 import { type EntryContent, emptyLogEnd, type LogEnd } from "../../base/entry.ts";
 import { type FaultCode, LogError } from "../../base/errors.ts";
+import { formatUnconfirmed } from "../../base/releases.ts";
 import { type Done, runTask, type Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
 import type { RetentionOutlook } from "../../commitlog/application.ts";
@@ -209,6 +210,8 @@ export class LogCompactor {
       if (this.stopped) throw errorOf("stopping", "the node is stopping");
       if (!this.options.isReadyLeader()) throw errorOf("not-leader", "only the leader moves the log's start");
       const { start, format } = commitLog;
+      if (format < trimmedFormatVersion && !this.options.allSupport(trimmedFormatVersion))
+        throw errorOf("unavailable", formatUnconfirmed);
       const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;
       const snapshot = store.snapshots.all.findLast(({ end }) => end.index < before);
       // With a snapshot at or after the index, another one would serve neither this trim nor the next.

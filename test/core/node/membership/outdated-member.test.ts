@@ -1,6 +1,18 @@
 import { expect } from "chai";
 import { TrimmedGroup } from "../trimmed-group.ts";
 
+function firstTrim(group: TrimmedGroup): string {
+  const leader = group.cluster.nodes
+    .map((node) => group.groupOf(node))
+    .find((one) => one.status().role === "leader");
+  let result = "";
+  leader.trim(1, (error) => {
+    result = error === undefined ? "done" : `${error.code}: ${error.message}`;
+  });
+  group.run(2);
+  return result;
+}
+
 describe("a log in directory format 1", () => {
   /** Restarts the group. @param highest the format that its last node announces; that node stays down without one. */
   function restarted(highest?: number) {
@@ -36,10 +48,12 @@ describe("a log in directory format 1", () => {
     );
     expect(group.append(1), "the majority serves").to.equal(1);
     expect(group.registersOf(last).applied).to.be.below(11);
+    expect(firstTrim(group)).to.match(/^unavailable: a member runs a version before 0.5/);
     group.cluster.crash(last, "kill");
     expect(formatsAfter(10, 7), "while it is being rolled back or upgraded").to.deep.equal([1, 1]);
     group.cluster.start(last);
     expect(formatsAfter(5, 7)).to.deep.equal([7, 7]);
+    expect(firstTrim(group), "the retry").to.equal("done");
   });
 
   for (const [who, highest] of [
