@@ -19,6 +19,7 @@ import { clock } from "./clock.ts";
 import { corruptSnapshot } from "./corrupt-snapshot.ts";
 import { diskError } from "./disk-error.ts";
 import { diskFull } from "./disk-full.ts";
+import { eventClients } from "./event-clients.ts";
 import { events } from "./events.ts";
 import { failover } from "./failover.ts";
 import { growAndMove } from "./grow-and-move.ts";
@@ -114,6 +115,7 @@ export const scenarios: readonly Scenario[] = [
   program,
   programUpgrade,
   events,
+  eventClients,
   metadata,
   metadataObservers,
   locks,

@@ -223,7 +223,7 @@ describe("e2e: the three clients", function () {
       await servers.bookie.stop("SIGKILL");
       const message = await messageOf(client.append("stranded", "y", { timeoutMs: 2_000 }));
       const command = [
-        `${projectRoot}//dist/cli/quorumlog.js`,
+        `${projectRoot}/dist/cli/quorumlog.js`,
         "stream",
         "append",
         "stranded",

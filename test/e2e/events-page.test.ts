@@ -70,7 +70,7 @@ describe("e2e: docs/EVENTS.md and --program", function () {
 
   it("has a benchmark that runs", async () => {
     const { code, stdout, stderr } = await run(process.execPath, [
-      `${projectRoot}//dist/bench/main.js`,
+      `${projectRoot}/dist/bench/main.js`,
       "events",
       "--events",
       "100",

@@ -1,7 +1,8 @@
 import { viewOf } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { sha1 } from "../base/sha1.ts";
-import { type Call, forEachConcurrently, type Task, wait } from "../base/task.ts";
+import { type Call, type Done, forEachConcurrently, type Task, wait } from "../base/task.ts";
+import { kibibyte } from "../base/units.ts";
 import type { LogEntry } from "../commitlog/protocol.ts";
 import { jsonText, NotJson } from "../program/json-value.ts";
 import { EventFault } from "./fault.ts";
@@ -15,6 +16,7 @@ import {
   type EventQuery,
   isStreamName,
   isVersion,
+  pageCommitsMax,
   streamCharsMax,
 } from "./format.ts";
 
@@ -24,7 +26,8 @@ export interface EventLog {
   append(body: Uint8Array): Call<Uint8Array | undefined>;
   /** Is answered only by the program `events`, and only once the log has recorded that name. */
   query(query: EventQuery): Call<CommitPage>;
-  get(index: number): Call<LogEntry>;
+  /** @param bytes an estimate of the entry's size. */
+  get(index: number, bytes?: number): Call<LogEntry>;
 }
 
 /** The events of one append. */
@@ -35,7 +38,15 @@ export interface Commit<Event = unknown> {
   /** The position in the log, after which `tail` can resume. */
   readonly index: number;
   readonly term: number;
+  /** When `append` was called, by the writer's `Date.now()`. Undefined if a client of 0.5 has written it. */
+  readonly timeMs: number | undefined;
   readonly events: Event[];
+}
+
+/** The commit of an append. */
+export interface Appended extends CommitPosition {
+  /** Whether an earlier call with the same id had stored it. */
+  readonly isRepeat: boolean;
 }
 
 /** An append whose arguments were checked, and whose events were copied. */
@@ -49,8 +60,9 @@ export interface NewAppend {
 /** The log's client retries each attempt itself, for as long as its session lasts. */
 const attemptsMax = 8;
 const idCharsMax = 200;
-/** Entries that a reader requests at once, which bounds its memory. */
+/** The entries that a reader requests at once, and yields together. */
 const concurrentGetsMax = 32;
+const batchBytesMax = 256 * kibibyte;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -67,7 +79,7 @@ function checkStream(stream: string): void {
 export function newAppend(
   stream: string,
   events: readonly unknown[],
-  { id, expectedVersion }: Pick<NewAppend, "id" | "expectedVersion">,
+  { id, expectedVersion, timeMs }: Pick<NewAppend, "id" | "expectedVersion"> & { readonly timeMs: number },
 ): NewAppend {
   checkStream(stream);
   check(Array.isArray(events) && events.length > 0, "the events must be an array of at least one event");
@@ -86,7 +98,7 @@ export function newAppend(
       .getUint32(4 * at)
       .toString(16)
       .padStart(8, "0");
-  const head: Omit<AppendCommand, "events"> = { eventStream: stream, id: digest, expectedVersion };
+  const head: Omit<AppendCommand, "events"> = { eventStream: stream, id: digest, expectedVersion, timeMs };
   const body = encoder.encode(`${JSON.stringify(head).slice(0, -1)},"events":${eventsText(events)}}`);
   return { stream, id, expectedVersion, body };
 }
@@ -104,14 +116,27 @@ function eventsText(events: readonly unknown[]): string {
 export class EventWriter {
   /** Whether the log is known to run the program `events`. Any other log would store an append unchecked. */
   private isConfirmed = false;
+  /** The appends that wait for that, in call order. */
+  private readonly unconfirmed = new Set<Done<void>>();
+
+  /** Each append asks within its own limits. The first answer releases them all, so that none overtakes another. */
+  private confirm(log: EventLog, done: Done<void>): void {
+    const { unconfirmed } = this;
+    unconfirmed.add(done);
+    log.query({ afterIndex: Number.MAX_SAFE_INTEGER })((error) => {
+      if (error !== undefined) return void (unconfirmed.delete(done) && done(error, undefined));
+      this.isConfirmed = true;
+      for (const waiter of unconfirmed) if (unconfirmed.delete(waiter)) waiter(undefined, undefined);
+    });
+  }
 
   /** @throws EventFault conflict, id-reused, limit-reached, outcome-unknown; LogError if nothing was stored. */
-  *append(log: EventLog, append: NewAppend): Task<CommitPosition> {
-    if (!this.isConfirmed) yield* wait(log.query({ afterIndex: Number.MAX_SAFE_INTEGER }));
-    this.isConfirmed = true;
-    const outcome = yield* outcomeOf(log, append);
-    if ("ok" in outcome) return outcome.ok;
-    if (outcome.refused === "duplicate") return yield* repeated(log, append, outcome.first);
+  *append(log: EventLog, append: NewAppend): Task<Appended> {
+    if (!this.isConfirmed) yield* wait<void>((done) => this.confirm(log, done));
+    const { outcome, isRetry } = yield* outcomeOf(log, append);
+    if ("ok" in outcome) return { version: outcome.ok.version, index: outcome.ok.index, isRepeat: false };
+    if (outcome.refused === "duplicate")
+      return { ...(yield* repeated(log, append, outcome.first)), isRepeat: !isRetry };
     if (outcome.refused === "limit-reached")
       throw new EventFault("limit-reached", `a log holds at most ${outcome.limit}: use another log for more`);
     if (outcome.refused !== "conflict")
@@ -123,12 +148,16 @@ export class EventWriter {
 }
 
 /** A session can expire, and an outcome can be evicted. The program then recognizes the append by its id. */
-function* outcomeOf(log: EventLog, { id, body }: NewAppend): Task<AppendOutcome> {
+function* outcomeOf(
+  log: EventLog,
+  { id, body }: NewAppend,
+): Task<{ outcome: AppendOutcome; isRetry: boolean }> {
   let uncertainty: LogError | undefined;
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     try {
       const outcome = yield* wait(log.append(body));
-      if (outcome !== undefined) return JSON.parse(decoder.decode(outcome));
+      if (outcome !== undefined)
+        return { outcome: JSON.parse(decoder.decode(outcome)), isRetry: attempt > 0 };
       uncertainty = new LogError("outcome-unknown", "the leader runs no program");
       break;
     } catch (error) {
@@ -190,12 +219,17 @@ function lost({ index }: CommitPosition, cause?: unknown): EventFault {
 function commitOf({ index, term, body }: LogEntry, position: CommitPosition): Commit {
   const command = decodeAppend(body);
   if (command === undefined) throw lost(position);
-  return { stream: command.eventStream, version: position.version, index, term, events: [...command.events] };
+  const { eventStream: stream, timeMs, events } = command;
+  return { stream, version: position.version, index, term, timeMs, events: [...events] };
 }
 
 function* commitAt(log: EventLog, position: CommitPosition): Task<Commit> {
+  return commitOf(yield* entryAt(log, position), position);
+}
+
+function* entryAt(log: EventLog, position: CommitPosition, bytes?: number): Task<LogEntry> {
   try {
-    return commitOf(yield* wait(log.get(position.index)), position);
+    return yield* wait(log.get(position.index, bytes));
   } catch (error) {
     throw error instanceof LogError && error.code === "index-below-start" ? lost(position, error) : error;
   }
@@ -209,22 +243,43 @@ function lostVersion(stream: string, version: number, why: string): EventFault {
   return new EventFault("events-lost", text);
 }
 
+/** @returns the number of a stream's events. @throws EventFault bad-arguments. */
+export function* versionOf(log: EventLog, stream: string): Task<number> {
+  checkStream(stream);
+  return (yield* wait(log.query({ stream, afterVersion: Number.MAX_SAFE_INTEGER }))).end;
+}
+
+export interface ReadRange {
+  readonly backwards?: boolean | undefined;
+  /** The most commits to return. */
+  readonly limit?: number | undefined;
+}
+
 /** Reads one stream, as of the first request. */
 export class StreamReader {
   private readonly stream: string;
-  /** The version of the last event that was returned or skipped. */
-  private version: number;
-  /** The version at which the read ends; undefined before the first request. */
-  private lastVersion: number | undefined;
-  /** The commits after `version` that are listed, and not yet fetched. */
+  private readonly backwards: boolean;
+  /** The events up to this version are skipped. */
+  private readonly afterVersion: number;
+  private commitsLeft: number;
+  /** The commits with a version above `low`, and up to `high`, have not been listed. `high` is unknown at first. */
+  private low: number;
+  private high: number | undefined;
+  /** The commits that are listed, and not yet fetched, in the order of the read. */
   private listed: readonly CommitPosition[] = [];
+  /** The size of the largest entry of the previous batch. The first entry is fetched alone. */
+  private entryBytes: number | undefined;
   /** The commit after which the read begins, until it is found in the stream. */
   private unverified: CommitIdentity | undefined;
 
   /** @param after a version, or a commit. @throws EventFault bad-arguments. */
-  constructor(stream: string, after: number | CommitIdentity) {
+  constructor(stream: string, after: number | CommitIdentity, { backwards = false, limit }: ReadRange = {}) {
     checkStream(stream);
+    check(typeof backwards === "boolean", "backwards must be true or false");
+    check(limit === undefined || isVersion(limit), "limit must be a whole number from 0");
     this.stream = stream;
+    this.backwards = backwards;
+    this.commitsLeft = limit ?? Number.POSITIVE_INFINITY;
     if (typeof after === "object") {
       const { version, index, term } = after;
       check(
@@ -233,7 +288,8 @@ export class StreamReader {
       );
       this.unverified = { version, index, term };
     } else check(isVersion(after), "afterVersion must be a whole number from 0");
-    this.version = this.unverified?.version ?? (after as number);
+    this.afterVersion = this.unverified?.version ?? (after as number);
+    this.low = this.afterVersion;
   }
 
   private *verify(log: EventLog, { version, index, term }: CommitIdentity): Task<void> {
@@ -246,27 +302,46 @@ export class StreamReader {
     this.unverified = undefined;
   }
 
+  private *list(log: EventLog): Task<void> {
+    const { stream, backwards, low } = this;
+    if (backwards) this.high ??= yield* versionOf(log, stream);
+    // Each commit has an event, so this range fits into a page.
+    const span = Math.min(this.commitsLeft, pageCommitsMax);
+    const afterVersion = backwards ? Math.max(low, (this.high ?? 0) - span) : low;
+    const { commits, end } = yield* wait(log.query({ stream, afterVersion }));
+    // An empty result would imply that the caller is up to date, and hide the events up to its version.
+    if (end < afterVersion) throw lostVersion(stream, afterVersion, `it ends at version ${end}`);
+    const high = this.high ?? end;
+    const listed = commits.filter(({ version }) => version <= high);
+    this.listed = backwards ? listed.reverse() : listed;
+    this.high = backwards ? afterVersion : high;
+    if (!backwards) this.low = listed.at(-1)?.version ?? high;
+  }
+
   /** @returns the next commits; none at the end. @throws EventFault events-lost. */
   *next(log: EventLog): Task<readonly Commit[]> {
-    const { stream, version: afterVersion } = this;
     if (this.unverified !== undefined) yield* this.verify(log, this.unverified);
-    if (this.listed.length === 0 && afterVersion < (this.lastVersion ?? Number.POSITIVE_INFINITY)) {
-      const { commits, end } = yield* wait(log.query({ stream, afterVersion }));
-      // An empty result would imply that the caller is up to date, and hide the events up to its version.
-      if (end < afterVersion) throw lostVersion(stream, afterVersion, `it ends at version ${end}`);
-      const lastVersion = this.lastVersion ?? end;
-      this.lastVersion = lastVersion;
-      this.listed = commits.filter(({ version }) => version <= lastVersion);
-    }
-    const wanted = this.listed.slice(0, concurrentGetsMax);
+    while (
+      this.listed.length === 0 &&
+      this.commitsLeft > 0 &&
+      this.low < (this.high ?? Number.POSITIVE_INFINITY)
+    )
+      yield* this.list(log);
+    const { afterVersion, entryBytes } = this;
+    const fitting = Math.ceil(batchBytesMax / (entryBytes ?? batchBytesMax));
+    const wanted = this.listed.slice(0, Math.min(fitting, concurrentGetsMax, this.commitsLeft));
     const commits: Commit[] = [];
+    let largest = 1;
     yield* forEachConcurrently([...wanted.entries()], concurrentGetsMax, function* ([at, position]) {
-      const commit = yield* commitAt(log, position);
+      const entry = yield* entryAt(log, position, entryBytes);
+      const commit = commitOf(entry, position);
       commit.events.splice(0, afterVersion - (commit.version - commit.events.length));
       commits[at] = commit;
+      largest = Math.max(largest, entry.body.length);
     });
+    this.entryBytes = largest;
     this.listed = this.listed.slice(wanted.length);
-    this.version = wanted.at(-1)?.version ?? afterVersion;
+    this.commitsLeft -= wanted.length;
     return commits;
   }
 }

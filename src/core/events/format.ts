@@ -23,6 +23,8 @@ export interface AppendCommand {
   /** The digest of the append's id, in hex. */
   readonly id: string;
   readonly expectedVersion: number | "any";
+  /** Since the Unix epoch. The program ignores it, and the clients of 0.5 omit it. */
+  readonly timeMs?: number;
   readonly events: readonly unknown[];
 }
 

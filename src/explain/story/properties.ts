@@ -64,6 +64,14 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A tail of a program's log yields the commands that were applied, and none that was refused.",
   },
+  "events-in-call-order": {
+    subject: "service",
+    sentence: "The appends of one client are stored in the order of its calls.",
+  },
+  "events-make-progress": {
+    subject: "service",
+    sentence: "Appends and reads of events succeed while the nodes and the link work.",
+  },
   "events-once": {
     subject: "service",
     sentence:

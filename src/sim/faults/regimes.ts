@@ -49,7 +49,7 @@ const regimes: Readonly<Record<Regime, (duration: Micros) => FaultRanges>> = {
   "unequal-limits": () => ({ "process.limitsSpread": 3 }),
   // From 1 to 2 Mbit/s.
   "thin-client-links": () => ({ "client.bytesPerSecond": [125_000, 250_000] }),
-  "slow-lookups": () => ({ "client.lookupMax": [500 * millisecond, 5 * second] }),
+  "slow-lookups": () => ({ "client.lookupMax": [2 * second, 6 * second] }),
   "paused-clients": () => ({ "client.pause": [0.002, 0.04], "client.pauseMax": [3 * second, 12 * second] }),
   "blocking-handlers": () => ({
     "client.block": [0.2, 1],

@@ -4,6 +4,8 @@
 import { randomUUID } from "node:crypto";
 import { LogError } from "../../../core/base/errors.ts";
 import type { Call } from "../../../core/base/task.ts";
+import { millisecond } from "../../../core/base/units.ts";
+import type { LogEntry } from "../../../core/commitlog/protocol.ts";
 import {
   type Commit,
   CommitFilter,
@@ -11,14 +13,18 @@ import {
   EventWriter,
   newAppend,
   StreamReader,
+  versionOf,
 } from "../../../core/events/event-calls.ts";
 import { EventFault } from "../../../core/events/fault.ts";
 import { type CommitPage, eventsProgram } from "../../../core/events/format.ts";
+import { type ReadRequest, ReadWindow } from "../../../core/events/read-window.ts";
+import { SystemClock } from "../../platform/ports/clock.ts";
 import { addAbortListener, removeAbortListener } from "../../platform/process/abort-listeners.ts";
 import { completeWith, promisedTask } from "../../platform/process/promised.ts";
+import { Turns } from "../../platform/process/turn.ts";
 import { checkedLimits } from "../common/call-options.ts";
 import type { CallLimits } from "../common/calls.ts";
-import { checkedObject, checkKeys, copyOptions } from "../common/client-input.ts";
+import { checkedObject, checkedText, checkKeys, copyOptions } from "../common/client-input.ts";
 import {
   type CallOptions,
   defaultTimeoutMs,
@@ -34,7 +40,6 @@ import type {
   ReadEventsOptions,
   TailEventsOptions,
 } from "./event-options.ts";
-import { ReadSlots } from "./read-slots.ts";
 
 /**
  * Stores JSON events in streams, on a log that runs the program `events`. See docs/EVENTS.md. Create one client and
@@ -44,7 +49,8 @@ export class EventClient<Event = unknown> {
   private readonly log: LogClient;
   private readonly timeoutMs: number;
   private readonly writer = new EventWriter();
-  private readonly slots = new ReadSlots();
+  private readonly turns = new Turns();
+  private readonly window = new ReadWindow(new SystemClock(this.turns));
 
   /** @throws LogError bad-configuration. */
   constructor(options: EventClientOptions = {}) {
@@ -68,8 +74,17 @@ export class EventClient<Event = unknown> {
   ): Promise<AppendedEvents> {
     const limits = checkedLimits(options, this.timeoutMs, ["expectedVersion", "id"]);
     const id = options?.id ?? randomUUID();
-    const append = newAppend(stream, events, { id, expectedVersion: options?.expectedVersion });
-    return await promisedTask(this.writer.append(this.logWithin(limits), append));
+    const append = newAppend(stream, events, {
+      id,
+      expectedVersion: options?.expectedVersion,
+      timeMs: Date.now(),
+    });
+    return await promisedTask(this.writer.append(this.logWithin(limits, true), append));
+  }
+
+  /** The number of a stream's events, including every one that was acknowledged before the call. 0 if it does not exist. */
+  async version(stream: string, options?: CallOptions): Promise<number> {
+    return await promisedTask(versionOf(this.logWithin(checkedLimits(options, this.timeoutMs)), stream));
   }
 
   /**
@@ -85,13 +100,14 @@ export class EventClient<Event = unknown> {
     stream: string,
     options: ReadEventsOptions,
   ): AsyncGenerator<Commit<Event>, void, undefined> {
-    const limits = checkedLimits(options, this.timeoutMs, ["afterVersion", "after"]);
+    const limits = checkedLimits(options, this.timeoutMs, ["afterVersion", "after", "backwards", "limit"]);
     const after = options.after ?? undefined;
     if (after !== undefined && (typeof after !== "object" || options.afterVersion !== undefined))
       throw new EventFault("bad-arguments", "pass either a commit as after, or a version as afterVersion");
-    const reader = new StreamReader(stream, after ?? options.afterVersion ?? 0);
+    const reader = new StreamReader(stream, after ?? options.afterVersion ?? 0, options);
+    const log = this.logWithin(limits);
     for (;;) {
-      const commits = await promisedTask(reader.next(this.logWithin(limits)));
+      const commits = await promisedTask(reader.next(log));
       if (commits.length === 0) return;
       yield* commits as readonly Commit<Event>[];
     }
@@ -110,14 +126,17 @@ export class EventClient<Event = unknown> {
   private async *commitsUntil(
     end: AbortController,
     ended: Error,
-    options: TailEventsOptions,
+    given: TailEventsOptions,
   ): AsyncGenerator<Commit<Event>, void, undefined> {
-    const { signal, timeoutMs } = checkedLimits(options, this.timeoutMs, ["from", "after", "follow"]);
+    const { signal, timeoutMs } = checkedLimits(given, this.timeoutMs, ["from", "after", "follow", "prefix"]);
+    const { prefix = "", ...options } = given;
+    checkedText("prefix", prefix);
     // A tail that follows the log waits for the servers without limit.
     const limits = { signal: end.signal, timeoutMs: options.follow === false ? timeoutMs : undefined };
     // The log's last entry may be a refused append.
     if ((options as TailOptions).from === "last")
       throw new LogError("bad-configuration", 'from is "last"; allowed: an index, "start" or "end"');
+    const log = this.logWithin(limits);
     const filter = new CommitFilter((options.from ?? options.after ?? "start") === "start");
     const abort = (): void => end.abort(signal?.reason);
     if (signal?.aborted === true) abort();
@@ -128,10 +147,8 @@ export class EventClient<Event = unknown> {
         raw: true,
         signal: end.signal,
       })) {
-        const commit = await promisedTask(
-          filter.commitIn(this.logWithin(limits), { index, term, body: data }),
-        );
-        if (commit !== undefined) yield commit as Commit<Event>;
+        const commit = await promisedTask(filter.commitIn(log, { index, term, body: data }));
+        if (commit?.stream.startsWith(prefix)) yield commit as Commit<Event>;
       }
     } catch (error) {
       if (end.signal.reason !== ended) throw error;
@@ -140,26 +157,57 @@ export class EventClient<Event = unknown> {
     }
   }
 
-  /** The log, for requests that share one timeout, which starts now. */
-  private logWithin({ timeoutMs, signal }: CallLimits): EventLog {
-    const { log, slots } = this;
+  /** The log, for one call. @param isShared whether its requests share one timeout, which starts now. */
+  private logWithin({ timeoutMs, signal }: CallLimits, isShared = false): EventLog {
+    const { log } = this;
     const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
-    const leftMs = (): number => Math.floor(deadline - performance.now());
     const options = (): CallOptions => {
-      const left = leftMs();
-      if (left > 0) return { timeoutMs: left, ...(signal && { signal }) };
+      const left = isShared
+        ? Math.floor(deadline - performance.now())
+        : (timeoutMs ?? Number.POSITIVE_INFINITY);
+      if (left > 0) return { timeoutMs: left, signal };
       throw new LogError("timeout", `timed out after ${timeoutMs} ms waiting for the log`);
     };
-    const read = <T>(request: () => Promise<T>): Call<T> =>
-      callOf(() => slots.run({ timeoutMs: timeoutMs && leftMs(), signal }, request));
+    const timeout = timeoutMs && Math.ceil(timeoutMs * millisecond);
+    const get = async (index: number): Promise<LogEntry> => {
+      const { term, data } = await log.get(index, options());
+      return { index, term, body: data };
+    };
     return {
-      append: (body) => callOf(async () => (await log.append(body, options())).outcome),
-      query: (query) => read(() => log.query<CommitPage>(query, { ...options(), program: eventsProgram })),
-      get: (index) =>
-        read(async () => {
-          const { term, data } = await log.get(index, options());
-          return { index, term, body: data };
-        }),
+      append: (body) => this.inTurn(async () => (await log.append(body, options())).outcome),
+      query: (query) => {
+        const call = this.inTurn(
+          async () => await log.query<CommitPage>(query, { ...options(), program: eventsProgram }),
+        );
+        return this.inWindow({ timeout, call }, signal);
+      },
+      get: (index, bytes) =>
+        this.inWindow(
+          { timeout, bytes, call: this.inTurn(() => get(index)), sizeOf: ({ body }) => body.length },
+          signal,
+        ),
+    };
+  }
+
+  private inTurn<T>(request: () => Promise<T>): Call<T> {
+    return (done) =>
+      completeWith(request(), (error, value) => {
+        this.turns.enter();
+        done(error, value);
+      });
+  }
+
+  private inWindow<T>(request: ReadRequest<T>, signal: CallLimits["signal"]): Call<T> {
+    return (done) => {
+      const abort = (): void =>
+        withdraw(new LogError("cancelled", "cancelled by the caller", { cause: signal?.reason }));
+      this.turns.enter();
+      addAbortListener(signal, abort);
+      const withdraw = this.window.send(request, (error, value) => {
+        removeAbortListener(signal, abort);
+        done(error, value);
+      });
+      if (signal?.aborted === true) queueMicrotask(abort);
     };
   }
 
@@ -171,8 +219,4 @@ export class EventClient<Event = unknown> {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-}
-
-function callOf<T>(request: () => Promise<T>): Call<T> {
-  return (done) => completeWith(request(), done);
 }

@@ -21,6 +21,8 @@ export interface AppendedEvents {
   readonly version: number;
   /** The commit's index in the log. */
   readonly index: number;
+  /** Whether an earlier call with the same `id` had stored it. False if this call, or its own retry, may have. */
+  readonly isRepeat: boolean;
 }
 
 /** The options of `EventClient.read`. `timeoutMs` applies to each request. */
@@ -35,10 +37,16 @@ export interface ReadEventsOptions extends CallOptions {
     | { readonly version: number; readonly index: number; readonly term: number }
     | null
     | undefined;
+  /** Yield the newest commit first. The events within a commit keep their order. */
+  readonly backwards?: boolean | undefined;
+  /** The most commits to yield. */
+  readonly limit?: number | undefined;
 }
 
 /** The options of `EventClient.tail`. A commit can be passed as `after`. */
 export interface TailEventsOptions extends Omit<TailOptions, "outcomes" | "raw" | "copy" | "from"> {
   /** The first index in the log, or "end" for new commits only. By default "start". */
   readonly from?: number | "start" | "end" | undefined;
+  /** Yield only the commits of streams whose name starts with this. */
+  readonly prefix?: string | undefined;
 }

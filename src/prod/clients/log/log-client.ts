@@ -83,6 +83,8 @@ export class LogClient {
   private readonly turns: Turns;
   private readonly reachability: Reachability;
   private readonly timeoutMs: number;
+  /** For each tail that is looking for the end of the log: the first indexes of the appends made since. */
+  private readonly endSearches = new Set<Promise<number | undefined>[]>();
   private readonly copies = new EntryCopies();
   private closed = false;
 
@@ -167,6 +169,25 @@ export class LogClient {
     }));
   }
 
+  /** @returns a function that passes the first index of an append to the current searches for the end. */
+  private expectIndex(): (index: number | undefined) => void {
+    const { promise, resolve } = Promise.withResolvers<number | undefined>();
+    for (const laterAppends of this.endSearches) laterAppends.push(promise);
+    return resolve;
+  }
+
+  /** The end of the log as of this call. An append that this client makes meanwhile may be committed before it is known. */
+  private async endIndex(options: CallOptions): Promise<number> {
+    const laterAppends: Promise<number | undefined>[] = [];
+    this.endSearches.add(laterAppends);
+    const end = (await this.readIndex(options).finally(() => this.endSearches.delete(laterAppends))) + 1;
+    for (const append of laterAppends) {
+      const index = await append;
+      if (index !== undefined) return Math.min(end, index);
+    }
+    return end;
+  }
+
   private submit<T>(
     bodiesOf: () => readonly Uint8Array[],
     options: CallOptions,
@@ -176,11 +197,13 @@ export class LogClient {
       const bodies = bodiesOf();
       const timeout = this.micros(options);
       const onResult: Done<AppendResult> = (error, result) => {
+        noteIndex?.(error === undefined ? result.indexes[0] : undefined);
         if (error !== undefined) return done(error, undefined as T);
         this.reachability.noteCommit();
         done(undefined, pick(result));
       };
       started(this.client.append(bodies, { timeout }, onResult));
+      const noteIndex = this.endSearches.size === 0 ? undefined : this.expectIndex();
     });
   }
 
@@ -418,7 +441,7 @@ export class LogClient {
     for (const signal of [end, options.signal]) addAbortListener(signal, stop);
     if (options.signal?.aborted === true) stop();
     try {
-      if (start === "end") return (await this.readIndex(limits)) + 1;
+      if (start === "end") return await this.endIndex(limits);
       const last = await this.lastClientIndex("first", limits, undefined);
       if (refused === "omitted") return await this.lastAppliedFrom(last, limits);
       return last < 0 ? "first" : last;

@@ -1,4 +1,3 @@
-import { LogError } from "../../../core/base/errors.ts";
 import type { Call, Done } from "../../../core/base/task.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import type { AppendResult, Client } from "../../../core/client/client.ts";
@@ -6,21 +5,27 @@ import type { Target } from "../../../core/client/client-event.ts";
 import type { LogEntry } from "../../../core/commitlog/protocol.ts";
 import type { EventLog } from "../../../core/events/event-calls.ts";
 import { type CommitPage, eventsProgram } from "../../../core/events/format.ts";
-import type { Clock } from "../../../core/io/clock.ts";
+import type { ReadWindow } from "../../../core/events/read-window.ts";
 import { jsonOutcome } from "../../../core/program/json-outcome.ts";
 
+/** A client of the log, and the window of its reads. */
+export interface EventSession {
+  readonly client: Client;
+  readonly window: ReadWindow;
+}
+
 /** The log of one call, on the client's state machine. @param target the node that answers queries. */
-export function eventLog(client: Client, clock: Clock, timeout: Micros, target: Target = "any"): EventLog {
-  const deadline = clock.monotonic() + timeout;
+export function eventLog(
+  { client, window }: EventSession,
+  timeout: Micros,
+  target: Target = "any",
+): EventLog {
   const call =
     <R, T>(send: (options: { timeout: Micros }, done: Done<R>) => void, pick: (response: R) => T): Call<T> =>
-    (done) => {
-      const left = deadline - clock.monotonic();
-      if (left <= 0) return clock.soon(() => done(new LogError("timeout", "timed out"), undefined as T));
-      send({ timeout: left }, (error, response) =>
+    (done) =>
+      void send({ timeout }, (error, response) =>
         done(error, error === undefined ? pick(response) : (undefined as T)),
       );
-    };
   return {
     append: (body) =>
       call<AppendResult, Uint8Array | undefined>(
@@ -29,15 +34,21 @@ export function eventLog(client: Client, clock: Clock, timeout: Micros, target: 
       ),
     query: (query) => {
       const input = new TextEncoder().encode(JSON.stringify(query));
-      return call(
+      const send = call(
         (options, done) => client.query({ program: eventsProgram, input }, { ...options, target }, done),
         jsonOutcome<CommitPage>,
       );
+      return (done) => window.send({ timeout, call: send }, done);
     },
-    get: (index) =>
-      call<LogEntry, LogEntry>(
-        (options, done) => client.get(index, options, done),
-        (entry) => entry,
+    get: (index, bytes) => (done) =>
+      window.send<LogEntry>(
+        {
+          timeout,
+          bytes,
+          call: (got) => client.get(index, { timeout }, got),
+          sizeOf: ({ body }) => body.length,
+        },
+        done,
       ),
   };
 }

@@ -16,13 +16,14 @@ import {
 import { EventStore } from "../../../core/events/event-store.ts";
 import { EventFault } from "../../../core/events/fault.ts";
 import { pageCommitsMax } from "../../../core/events/format.ts";
+import { ReadWindow } from "../../../core/events/read-window.ts";
 import { pause } from "../../../core/io/pause.ts";
 import type { ClientHost } from "../../engine/scenario.ts";
 import type { Role, ServiceWorld, SimService } from "../../engine/service.ts";
 import { coreNode } from "../log/core-node.ts";
 import { droppingResponses } from "../log/program/dropped-responses.ts";
 import { type Attempt, EventHistory } from "./event-history.ts";
-import { eventLog } from "./event-log.ts";
+import { type EventSession, eventLog } from "./event-log.ts";
 
 const group = groupId("events");
 /** More than the nodes keep sessions for, so that sessions expire while their responses are dropped. */
@@ -61,17 +62,16 @@ export class EventService implements SimService {
     runSteps(this.project(this.world.client()));
   }
 
-  private connect(host: ClientHost): Client {
+  private connect(host: ClientHost): EventSession {
     const peers = this.world.machines["node"] ?? [];
     const network = droppingResponses(host, () => this.isEnding);
-    return new Client(clientConfig({ group, peers, name: host.name }), {
-      ...host,
-      network,
-    });
+    const client = new Client(clientConfig({ group, peers, name: host.name }), { ...host, network });
+    return { client, window: new ReadWindow(host.clock) };
   }
 
   private *write(host: ClientHost): Task<void> {
-    const client = this.connect(host);
+    const session = this.connect(host);
+    const { client } = session;
     const writer = new EventWriter();
     const nodes = this.world.machines["node"] ?? [];
     let draws = 0;
@@ -89,17 +89,13 @@ export class EventService implements SimService {
           events,
           expectedVersion: draw(3) === 0 ? ("any" as const) : known,
         };
-        yield* this.append(
-          writer,
-          () => eventLog(client, host.clock, draw(4) === 0 ? second : timeout),
-          attempt,
-        );
-        if (draw(6) === 0) yield* this.reuseId(writer, eventLog(client, host.clock, timeout), attempt);
+        yield* this.append(writer, () => eventLog(session, draw(4) === 0 ? second : timeout), attempt);
+        if (draw(6) === 0) yield* this.reuseId(writer, eventLog(session, timeout), attempt);
       } else if (kind === 12) {
-        yield* this.unlessUnavailable(this.resume(eventLog(client, host.clock, timeout), draw));
+        yield* this.unlessUnavailable(this.resume(eventLog(session, timeout), draw));
       } else if (kind < 18) {
-        const log = eventLog(client, host.clock, timeout, nodes[draw(nodes.length)]);
-        yield* this.unlessUnavailable(this.read(log, stream, Math.max(0, known - draw(8))));
+        const log = eventLog(session, timeout, nodes[draw(nodes.length)]);
+        yield* this.unlessUnavailable(this.read(log, stream, Math.max(0, known - draw(8)), kind === 17));
       } else if (kind === 18) {
         const body = new TextEncoder().encode(draw(2) === 0 ? "plain" : `{"eventStream":"${stream}"}`);
         yield* this.unlessUnavailable(wait((done) => client.append([body], { timeout }, done)));
@@ -114,7 +110,7 @@ export class EventService implements SimService {
   /** Repeats an append with an unknown outcome under the same id, as the manual advises. */
   private *append(writer: EventWriter, log: () => EventLog, attempt: Attempt): Task<void> {
     const { stream, events, expectedVersion } = attempt;
-    const append = newAppend(stream, events, { id: events[0] as string, expectedVersion });
+    const append = newAppend(stream, events, { id: events[0] as string, expectedVersion, timeMs: 0 });
     this.history.began(attempt);
     for (let isUncertain = false; ; isUncertain = true) {
       try {
@@ -139,6 +135,7 @@ export class EventService implements SimService {
     const append = newAppend(stream, [...events, "more"], {
       id: events[0] as string,
       expectedVersion: "any",
+      timeMs: 0,
     });
     try {
       yield* writer.append(log, append);
@@ -170,13 +167,18 @@ export class EventService implements SimService {
       );
   }
 
-  private *read(log: EventLog, stream: string, afterVersion: number): Task<readonly Commit[]> {
+  private *read(
+    log: EventLog,
+    stream: string,
+    afterVersion: number,
+    backwards = false,
+  ): Task<readonly Commit[]> {
     const known = this.history.knownVersion(stream);
-    const reader = new StreamReader(stream, afterVersion);
+    const reader = new StreamReader(stream, afterVersion, { backwards });
     const commits: Commit[] = [];
     for (let next = yield* reader.next(log); next.length > 0; next = yield* reader.next(log))
       commits.push(...next);
-    this.history.read(stream, afterVersion, known, commits);
+    this.history.read(stream, afterVersion, known, backwards ? commits.reverse() : commits);
     return commits;
   }
 
@@ -193,8 +195,9 @@ export class EventService implements SimService {
   }
 
   private *project(host: ClientHost): Task<void> {
-    const client = this.connect(host);
-    const log = (): EventLog => eventLog(client, host.clock, timeout);
+    const session = this.connect(host);
+    const { client } = session;
+    const log = (): EventLog => eventLog(session, timeout);
     while (this.runningWriters > 0) {
       yield* this.unlessUnavailable(this.catchUp(client, log));
       yield* pause(host.clock, turnDelay);

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { credentials, makeClientConstructor } from "@grpc/grpc-js";
 import { expect } from "chai";
 import { EventClient, EventFault, LogClient } from "#prod/index";
@@ -38,7 +39,11 @@ describe("EventClient", function () {
     const conflict = await failureOf(events.append("a", [3], { expectedVersion: 0 }));
     expect(conflict).to.be.instanceOf(EventFault).and.include({ code: "conflict", actualVersion: 2 });
     await log.append("plain");
-    expect(await events.append("a", [1, 2], { expectedVersion: 0, id: "first" })).to.deep.equal(first);
+    expect(await events.append("a", [1, 2], { expectedVersion: 0, id: "first" })).to.deep.equal({
+      ...first,
+      isRepeat: true,
+    });
+    expect(first.isRepeat).to.equal(false);
     await events.append("a", [4], { expectedVersion: "any" });
     const commits = await all(events.read("a"));
     expect(commits.map(({ version, events }) => [version, events])).to.deep.equal([
@@ -64,7 +69,7 @@ describe("EventClient", function () {
   it("fails an append with a used id, unless it has the same events", async () => {
     const append = (event) => events.append("job", [event], { expectedVersion: "any", id: "job-17" });
     const first = await append({ type: "reserved", seats: [1, 2] });
-    expect(await append({ seats: [1, 2], type: "reserved" })).to.deep.equal(first);
+    expect(await append({ seats: [1, 2], type: "reserved" })).to.deep.equal({ ...first, isRepeat: true });
     for (const other of [
       { type: "paid" },
       { type: "reserved", seats: [2, 1] },
@@ -73,7 +78,7 @@ describe("EventClient", function () {
       expect(await failureOf(append(other))).to.deep.include({
         code: "id-reused",
         id: "job-17",
-        stored: first,
+        stored: { version: first.version, index: first.index },
       });
     expect(await all(events.read("job"))).to.have.length(1);
   });
@@ -236,6 +241,50 @@ describe("EventClient", function () {
       expect(await all(reader.tail({ follow: false }))).to.deep.equal([]);
     } finally {
       await Promise.all([client.close(), reader.close(), plain.close()]);
+    }
+  });
+
+  it("stores the appends of a new client in call order", async () => {
+    await using fresh = new EventClient({ peers: cluster.peers });
+    const calls = [];
+    const append = () => calls.push(fresh.append("ordered", [calls.length], { expectedVersion: "any" }));
+    for (let n = 0; n < 600; n++) append();
+    while ((await Promise.race([calls[0], setImmediate()])) === undefined && calls.length < 2_000) append();
+    for (let n = 0; n < 10; n++) append();
+    expect((await Promise.all(calls)).map(({ version }) => version)).to.deep.equal(
+      calls.map((_, at) => at + 1),
+    );
+  });
+
+  it("reads backwards and up to a limit, and reports versions and times", async () => {
+    const startedAt = Date.now();
+    const sizes = [1, 1_500, 2, 1];
+    for (const size of sizes) await events.append("range", Array(size).fill(0), { expectedVersion: "any" });
+    const versions = async (options) =>
+      (await all(events.read("range", options))).map(({ version }) => version);
+    expect(await versions({ backwards: true })).to.deep.equal([1_504, 1_503, 1_501, 1]);
+    expect(await versions({ backwards: true, limit: 3 })).to.deep.equal([1_504, 1_503, 1_501]);
+    expect(await versions({ backwards: true, afterVersion: 1_501 })).to.deep.equal([1_504, 1_503]);
+    expect(await versions({ limit: 2 })).to.deep.equal([1, 1_501]);
+    expect(await versions({ limit: 0 })).to.deep.equal([]);
+    expect(await failureOf(versions({ backwards: true, afterVersion: 2_000 }))).to.include({
+      code: "events-lost",
+    });
+    expect(await failureOf(versions({ limit: -1 }))).to.include({ code: "bad-arguments" });
+    expect([await events.version("range"), await events.version("none")]).to.deep.equal([1_504, 0]);
+    expect((await all(events.read("range")))[0].timeMs).to.be.within(startedAt, Date.now());
+  });
+
+  it("tails the streams of a prefix from the end, including its own next append", async () => {
+    for (let round = 0; round < 10; round++) {
+      await using fresh = new EventClient({ peers: cluster.peers });
+      const tail = fresh.tail({ from: "end", prefix: "order/", signal: AbortSignal.timeout(20_000) });
+      const first = tail.next();
+      await Promise.all(
+        ["user/1", "order/1"].map((stream) => fresh.append(stream, [round], { expectedVersion: "any" })),
+      );
+      expect((await first).value).to.deep.include({ stream: "order/1", events: [round] });
+      await tail.return();
     }
   });
 });
