@@ -213,8 +213,11 @@ class ClusterBackup {
       const stream = streamOfLedger(metadata);
       namesStream = stream !== undefined;
       if (stream === undefined) return true;
-      // The other ledgers of a copied stream are truncated or unused.
-      if (this.streamPaths.has(stream)) return false;
+      if (this.streamPaths.has(stream)) {
+        // It is truncated, unused or new, unless other metadata servers have a stream of the same path.
+        if (metadata.lastEntryId >= 0 && !this.truncatedIds.has(id)) this.unclaimed.add(id);
+        return false;
+      }
       const known = [...this.namespaces.map(({ path }) => path), ...(this.scope.excluded ?? [])];
       // The stream has been deleted, or is excluded.
       if (known.some((path) => stream.startsWith(`${path}/`))) return true;

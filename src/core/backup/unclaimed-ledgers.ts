@@ -29,6 +29,11 @@ export class UnclaimedLedgers {
     this.directory = directory;
   }
 
+  /** @param id a ledger of one of our stream writers that has entries, and that no segment refers to. */
+  add(id: bigint): void {
+    this.ids.add(id);
+  }
+
   /** @param item a copied ledger that no segment refers to. */
   *examine({ id, metadata, files: [file] }: LedgerItem): Task<void> {
     if (file === undefined || decodeLedgerMetadata(Uint8Array.from(metadata)).digestType !== "CRC32") return;
@@ -52,7 +57,7 @@ export class UnclaimedLedgers {
     const unnamed = hidden.filter(
       (one) => !excluded.some((path) => isWithin(path, one) || isWithin(one, path)),
     );
-    // Nothing tells which ledgers belong to the excluded namespace.
+    // Nothing shows which ledgers belong to the excluded namespace.
     if (isExcludedUnreadable && unnamed.length === 0) return;
     const { store } = this.cluster.context;
     for (const id of this.ids) {

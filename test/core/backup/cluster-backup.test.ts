@@ -196,6 +196,17 @@ describe("the backup of streams", () => {
         expect(() => one.backUp()).to.throw("--exclude-namespace");
       });
 
+    it("fails if other metadata servers have a stream of the same path", () => {
+      const one = new BackedUp();
+      const { rig, writerPorts } = one;
+      const ledgerId = rig.ask((done) => writerPorts.ledgers.newId(done));
+      const customMetadata = new Map([["stream", new TextEncoder().encode(writerPorts.store.pathOf("s"))]]);
+      const ledger = rig.run(createLedger(writerPorts, smallSegments, { ledgerId, customMetadata }));
+      rig.ask((done) => ledger.append(new Uint8Array(40), done));
+      rig.ask((done) => ledger.close(done));
+      expect(() => one.backUp()).to.throw(`ledger ${ledgerId} holds the records of a stream`);
+    });
+
     it("needs the name of every hidden znode that may hold it", () => {
       const one = new BackedUp();
       for (const path of ["/a", "/b"]) one.apacheNamespace(path);
