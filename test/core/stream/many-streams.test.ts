@@ -154,8 +154,8 @@ describe("a proxy with many streams", function () {
     let proxy: ProxyLinkEvents | undefined;
     const dial = (_: string, events: ProxyLinkEvents) => {
       proxy = events;
-      clock.soon(() => events.opened(false));
-      return { send: () => undefined, close: () => undefined };
+      clock.soon(() => events.opened());
+      return { send: () => undefined, ping: (onResponse) => clock.soon(onResponse), close: () => undefined };
     };
     const client = new ProxyClient(
       { clock, random: { draw: () => 0 } },
@@ -170,7 +170,8 @@ describe("a proxy with many streams", function () {
       rig.pass(5 * second);
       proxy?.answered(id, { dlsn: { segment: 1, entryId: 0, slot: 0 } });
     }
-    expect(results).to.deep.equal([...Array(8).fill(undefined), "outcome-unknown", "outcome-unknown"]);
+    // This proxy grants no session, so the last two are certainly not stored.
+    expect(results).to.deep.equal([...Array(8).fill(undefined), "unavailable", "unavailable"]);
   });
 });
 
