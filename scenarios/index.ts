@@ -63,6 +63,7 @@ import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
 import { program } from "./program.ts";
 import { programUpgrade } from "./program-upgrade.ts";
+import { queueClients } from "./queue-clients.ts";
 import { readonly } from "./readonly.ts";
 import { replaceDisks } from "./replace-disks.ts";
 import { restore } from "./restore.ts";
@@ -138,6 +139,7 @@ export const scenarios: readonly Scenario[] = [
   brokerRetention,
   brokerRestart,
   brokerDrain,
+  queueClients,
   jobQueue,
   jobRetention,
   brokerProxy,

@@ -1,7 +1,7 @@
 import { runSteps, type Task } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
 import { receiptsMax } from "../broker/limits.ts";
-import { requests } from "../broker/protocol/codes.ts";
+import { requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import type { Lease, LeaseTerms } from "./lease.ts";
 
@@ -45,7 +45,14 @@ export class Acknowledger {
     const deadline = clock.monotonic() + leaseMs * millisecond;
     const receipts = batch.map(({ lease }) => lease.receipt).join(" ");
     const request = { code: requests.ackMessages, fields: { consumerGroup: group, topic, receipts } };
-    const response = yield* leaders.call(brokerGroup, request, () => clock.monotonic() >= deadline);
-    for (const { done } of batch) done(response);
+    const response = yield* leaders.call(brokerGroup, request, (mayHaveApplied) => {
+      if (mayHaveApplied) for (const { lease } of batch) lease.mayBeSettled = true;
+      return clock.monotonic() >= deadline;
+    });
+    const stale = response?.fields["stale"] ? new Set(response.fields["stale"].split(" ")) : undefined;
+    for (const { lease, done } of batch)
+      done(
+        response && stale?.has(lease.receipt) ? { ...response, code: responseCodes.staleReceipt } : response,
+      );
   }
 }

@@ -1,10 +1,11 @@
-import { type Task, wait } from "../base/task.ts";
+import { type Done, type Task, wait } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { RemotingRequest } from "../broker/client/remoting-links.ts";
 import { groupsIn, type RegisteredGroup, type TopicRoute } from "../broker/client/topic-route.ts";
 import { fixedTopicFields, permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import { Backoff } from "../io/backoff.ts";
+import type { Timer } from "../io/clock.ts";
 import { asFault } from "../io/faults.ts";
 import { pause } from "../io/pause.ts";
 import { closedFault, QueueFault, refusalOf, remarkOf } from "./fault.ts";
@@ -107,20 +108,38 @@ export class TopicCreation {
     const { cluster } = this.topic;
     const byName = new Map<string, RegisteredGroup>();
     let why = "no broker is registered at the name servers";
-    for (const server of this.context.routes.nameServers) {
-      try {
-        const { body } = yield* this.send(server, { code: requests.getClusterInfo, timeout: lookUpTimeout });
-        for (const group of groupsIn(body))
+    for (const response of yield* wait<readonly (RemotingCommand | Error)[]>((done) =>
+      this.askNameServers(done),
+    ))
+      if (response instanceof Error) why = response.message;
+      else
+        for (const group of groupsIn(response.body))
           if (byName.get(group.name)?.leader === undefined) byName.set(group.name, group);
-      } catch (error) {
-        why = asFault(error).message;
-      }
-    }
     const clusters = [...new Set([...byName.values()].map((group) => group.cluster))];
     if (clusters.length === 0) throw new QueueFault("unavailable", why);
     if (cluster === undefined ? clusters.length > 1 : !clusters.includes(cluster))
       throw new QueueFault("bad-arguments", `set the option cluster to one of: ${clusters.join(", ")}`);
     return [...byName.values()].filter((group) => group.cluster === (cluster ?? group.cluster));
+  }
+
+  /** Once one has responded, the others have `lookUpTimeout`, because a name may take very long to resolve. */
+  private askNameServers(done: Done<readonly (RemotingCommand | Error)[]>): void {
+    const { clock, links, routes } = this.context;
+    if (this.isOver()) return done(closedFault(), []);
+    const responses: (RemotingCommand | Error)[] = [];
+    let timer: Timer | undefined;
+    let isConcluded = false;
+    const conclude = (): void => {
+      isConcluded = true;
+      timer?.cancel();
+      done(undefined, responses);
+    };
+    for (const server of routes.nameServers)
+      links.send(server, { code: requests.getClusterInfo, timeout: lookUpTimeout }, (error, response) => {
+        if (isConcluded) return;
+        if (responses.push(error ?? response) === routes.nameServers.length) conclude();
+        else if (error === undefined) timer ??= clock.at(clock.monotonic() + lookUpTimeout, conclude);
+      });
   }
 
   /** @returns a success, or that the topic does not exist. */

@@ -1,5 +1,5 @@
 import { runSteps, type Task, wait } from "../base/task.ts";
-import { type Micros, millisecond, second } from "../base/units.ts";
+import { kibibyte, type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { AbandonRequest } from "../broker/client/remoting-links.ts";
 import type { TopicRoute } from "../broker/client/topic-route.ts";
 import { popMessagesMax } from "../broker/consume/pop-sizes.ts";
@@ -7,7 +7,7 @@ import { requests, responseCodes } from "../broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../broker/protocol/message.ts";
 import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
 import type { Timer } from "../io/clock.ts";
-import { type QueueFault, refusalOf, remarkOf } from "./fault.ts";
+import { QueueFault, refusalOf, remarkOf } from "./fault.ts";
 import type { LeaseTerms } from "./lease.ts";
 import type { Attempt } from "./topic-leaders.ts";
 
@@ -19,8 +19,10 @@ export interface Popped {
 }
 
 export interface FetchEvents {
-  /** A pop has ended, possibly without a message. */
-  popped(deliveries: readonly Popped[]): void;
+  /** A pop has ended, possibly without a message. @param sentAt precedes the start of the leases. */
+  popped(deliveries: readonly Popped[], sentAt: Micros): void;
+  /** A group that `fetch` has left out can now be asked. */
+  ready(): void;
   /** A pop was refused, and so would be every other. */
   refused(fault: QueueFault): void;
 }
@@ -40,6 +42,10 @@ export const pollTime: Micros = 15 * second;
 const withdrawalInterval: Micros = 200 * millisecond;
 /** The pops in flight to a broker group that has a backlog. */
 const popsPerGroupMax = 8;
+/** The bounds on the limit of a pop's response. A larger job is delivered alone. */
+const popBytes = { min: 256 * kibibyte, max: 8 * mebibyte };
+/** For how long only a group to which a job was handed back is asked. */
+const headStart: Micros = 100 * millisecond;
 
 export function poppedIn(brokerGroup: string, { fields, body }: RemotingCommand): readonly Popped[] {
   const receipts = (fields["receipts"] ?? "").split(" ");
@@ -55,6 +61,14 @@ export class Fetcher {
   private readonly pops = new Set<Pop>();
   /** The broker groups whose last pop returned all that it had asked for. */
   private readonly backlogged = new Set<string>();
+  /** Follows what the link carries in a small part of a lease, because a job's lease runs while it is in transit. */
+  private bytesMax = popBytes.min;
+  /** The groups to which jobs were handed back, oldest first. Otherwise the quickest group would starve them. */
+  private readonly owed = new Set<string>();
+  /** Armed during the head start of such a group. */
+  private headStartTimer: Timer | undefined;
+  /** For the groups without an id, whether they are known to serve workers. False while they are being asked. */
+  private readonly verified = new Map<string, boolean>();
 
   /**
    * @param deliveriesMax after this many, the broker makes a job a dead letter.
@@ -73,9 +87,11 @@ export class Fetcher {
 
   /** Every group gets a share of at least one job, because any of them may be the only one that has jobs. */
   fetch(wanted: number): void {
-    const routes = this.terms.leaders.usable();
+    if (this.headStartTimer !== undefined) return;
+    const routes = this.nextRoutes();
     const share = Math.ceil(wanted / routes.length);
     for (const route of routes) {
+      if (!this.servesWorkers(route)) continue;
       const waiting = [...this.pops].filter((pop) => pop.route.name === route.name);
       const popsMax = this.backlogged.has(route.name) ? popsPerGroupMax : 1;
       let left = waiting.reduce((rest, { count }) => rest - count, share);
@@ -84,12 +100,62 @@ export class Fetcher {
     }
   }
 
+  /** The next `fetch` begins with this group. */
+  owe(brokerGroup: string): void {
+    this.owed.add(brokerGroup);
+  }
+
+  private nextRoutes(): readonly TopicRoute[] {
+    const { clock, leaders } = this.terms;
+    const routes = leaders.usable();
+    for (const owed of this.owed) {
+      this.owed.delete(owed);
+      const route = routes.find(({ name }) => name === owed);
+      if (route === undefined || routes.length === 1) continue;
+      this.headStartTimer = clock.at(clock.monotonic() + headStart, () => {
+        this.headStartTimer = undefined;
+        this.events.ready();
+      });
+      return [route];
+    }
+    return routes;
+  }
+
+  /** Apache's brokers answer a pop too, but with other receipts, so no job could be completed. They cannot withdraw one. */
+  private servesWorkers(route: TopicRoute): boolean {
+    const { name, groupId, leader } = route;
+    if (groupId !== undefined) return true;
+    const known = this.verified.get(name);
+    if (known !== undefined) return known;
+    const { leaders, topic, group } = this.terms;
+    this.verified.set(name, false);
+    const fields = { consumerGroup: group, topic, popId: this.newPopId() };
+    leaders.attempt(route, { code: requests.withdrawPop, fields }, ({ response }) => {
+      if (response?.code === responseCodes.unknownRequest) {
+        const why = `${leader} of the broker group ${name} is an Apache RocketMQ broker, or older than quorumlog 0.5`;
+        const remedy = "consume the topic with one of Apache's clients";
+        return this.events.refused(
+          new QueueFault("unsupported", `workers cannot take jobs of ${topic}: ${why}; ${remedy}`),
+        );
+      }
+      if (response?.code === responseCodes.success) this.verified.set(name, true);
+      else {
+        this.verified.delete(name);
+        if (response !== undefined) this.failed(name, response);
+      }
+      this.events.ready();
+    });
+    return false;
+  }
+
   private pop(route: TopicRoute, count: number): void {
-    const { leaders, topic, group, leaseMs } = this.terms;
+    const { clock, leaders, topic, group, leaseMs } = this.terms;
+    const sentAt = clock.monotonic();
     const fields = {
       consumerGroup: group,
       topic,
       maxMsgNums: String(count),
+      maxMsgBytes: String(this.bytesMax),
       invisibleTime: String(leaseMs),
       maxReconsumeTimes: String(this.deliveriesMax - 1),
       longPollTime: String(pollTime / millisecond),
@@ -102,24 +168,39 @@ export class Fetcher {
       this.pops.delete(pop);
       pop.withdrawal?.cancel();
       const deliveries = response === undefined ? [] : this.deliveriesIn(route, response);
-      if (deliveries.length === count) this.backlogged.add(route.name);
+      const isSlow = this.measure(response?.body.length ?? 0, clock.monotonic() - sentAt);
+      if (deliveries.length === count && !isSlow) this.backlogged.add(route.name);
       else this.backlogged.delete(route.name);
-      this.events.popped(deliveries);
+      this.events.popped(deliveries, sentAt);
     });
+  }
+
+  /** @returns whether the link may be too slow for more bytes in flight. */
+  private measure(bytes: number, time: Micros): boolean {
+    const isSlow =
+      bytes >= popBytes.min / 4 && time > Math.min(second, (this.terms.leaseMs * millisecond) / 8);
+    if (isSlow) this.bytesMax = Math.max(popBytes.min, this.bytesMax / 2);
+    else if (bytes >= this.bytesMax / 2) this.bytesMax = Math.min(popBytes.max, 2 * this.bytesMax);
+    return isSlow;
   }
 
   private deliveriesIn({ name }: TopicRoute, response: RemotingCommand): readonly Popped[] {
     if (response.code === responseCodes.success) return poppedIn(name, response);
-    if (response.code === responseCodes.pullNotFound) return [];
+    if (response.code !== responseCodes.pullNotFound) this.failed(name, response);
+    return [];
+  }
+
+  private failed(name: string, response: RemotingCommand): void {
     this.terms.leaders.pause(name, remarkOf(response));
     const refusal = response.fields["paused"] === "true" ? undefined : refusalOf(response);
     if (refusal !== undefined) this.events.refused(refusal);
-    return [];
   }
 
   /** Ends the pops in flight soon. One that has already taken jobs still delivers them. */
   withdraw(delay: Micros): void {
     const { clock } = this.terms;
+    this.headStartTimer?.cancel();
+    this.headStartTimer = undefined;
     for (const pop of this.pops)
       pop.withdrawal ??= clock.at(clock.monotonic() + delay, () => runSteps(this.withdrawPop(pop)));
   }

@@ -1,4 +1,5 @@
 import { putU16, putU32 } from "../base/bytes.ts";
+import { kibibyte } from "../base/units.ts";
 import { utf8 } from "../base/utf8.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../broker/limits.ts";
 import { delayMsMax } from "../broker/produce/delay.ts";
@@ -38,6 +39,9 @@ export interface EncodedJob {
 const isHeader = (name: string): boolean =>
   name === propertyNames.tag || name === propertyNames.keys || !isSystemProperty(name);
 
+/** Leaves room for the properties that the brokers add to a retry or a dead letter, which would displace headers. */
+const jobPropertiesBytesMax = propertiesBytesMax + 1 - kibibyte;
+
 const invalid = (why: string): QueueFault => new QueueFault("bad-arguments", why);
 
 function checkText(what: string, text: string): void {
@@ -57,7 +61,8 @@ export function encodeJob(id: string, { data, key, delayMs = 0, headers = {} }: 
     if (!isHeader(name)) throw invalid(`the header name ${name} is reserved for the brokers`);
     checkText("a header", name + value);
   }
-  entries.push([propertyNames.uniqueId, id]);
+  // Brokers up to 0.5 drop a U+FEFF at the start of the properties, so no header comes first.
+  entries.unshift([propertyNames.uniqueId, id]);
   if (key === "") throw invalid("key is empty; omit it for a job that needs no order");
   if (key !== undefined) {
     checkText("key", key);
@@ -66,8 +71,8 @@ export function encodeJob(id: string, { data, key, delayMs = 0, headers = {} }: 
   // The broker adds the delay to its own time, so the client's clock does not matter.
   if (delayMs > 0) entries.push([propertyNames.delayMs, String(Math.ceil(delayMs))]);
   const properties = joinProperties(entries);
-  if (bytesOf(properties) > propertiesBytesMax)
-    throw invalid(`the key and the headers take more than the limit of ${propertiesBytesMax} bytes`);
+  if (bytesOf(properties) > jobPropertiesBytesMax)
+    throw invalid(`the key and the headers take more than the limit of ${jobPropertiesBytesMax} bytes`);
   return { data, properties };
 }
 

@@ -1,11 +1,11 @@
-import { runSteps, type Task, wait } from "../base/task.ts";
+import { type Done, runSteps, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond } from "../base/units.ts";
 import { requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
 import { invisibleMsMax } from "../broker/protocol/request-rules.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import { QueueFault, remarkOf } from "./fault.ts";
-import type { TopicLeaders } from "./topic-leaders.ts";
+import type { LeaderRequest, TopicLeaders } from "./topic-leaders.ts";
 
 /** What the leases of one worker share. */
 export interface LeaseTerms {
@@ -19,7 +19,10 @@ export interface LeaseTerms {
 /** A lease is renewed this many times in its duration, so that it outlasts a failover. */
 const renewalsPerLease = 3;
 
-/** A worker's claim on one delivery of a job. It renews itself until it is settled or lost. */
+/**
+ * A worker's claim on one delivery of a job. It renews itself until it is settled or lost. It counts from before the request
+ * that obtained or renewed it, because a response may be read long after it was written.
+ */
 export class Lease {
   readonly brokerGroup: string;
   readonly receipt: string;
@@ -28,77 +31,114 @@ export class Lease {
   /** Set once another worker may receive the job. */
   loss: QueueFault | undefined;
   onLost: (reason: QueueFault) => void = () => undefined;
+  /** Whether a request that settles the job may have taken effect without a response. That makes its receipt stale. */
+  mayBeSettled = false;
   private readonly terms: LeaseTerms;
   /** What each renewal asks the broker for. At least `leaseMs`. */
   private invisibleMs: number;
   private expiresAt: Micros = 0;
-  /** The next renewal or, during one, the expiry. Not armed once the lease has ended. */
+  /** From this time on, a handler starts only after another renewal. Never after `expiresAt`. */
+  private startBy: Micros = 0;
+  /** Until a handler has started, an expiry is harmless: a renewal shows whether the job has been redelivered. */
+  private hasStarted = false;
+  /** The next renewal or, during one, its deadline. Not armed once the lease has ended. */
   private timer: Timer | undefined;
-  /** Set during a renewal. It holds the task that waits for its end, if any. */
-  private renewal: { ended?: () => void } | undefined;
+  /** Set during a renewal. It holds the tasks that wait for its end. */
+  private renewal: Done<void>[] | undefined;
   private hasEnded = false;
 
-  constructor(terms: LeaseTerms, brokerGroup: string, receipt: string) {
+  /** @param requestedAt when the pop was sent. */
+  constructor(terms: LeaseTerms, brokerGroup: string, receipt: string, requestedAt: Micros) {
     this.terms = terms;
     this.brokerGroup = brokerGroup;
     this.receipt = receipt;
     this.invisibleMs = terms.leaseMs;
     this.attempt = Number(receipt.split(":")[2]);
-    this.grantedAt(terms.clock.monotonic());
+    this.grantedAt(requestedAt);
   }
 
-  /** Unlike `loss`, this does not wait for a timer, which cannot fire while the event loop is blocked. */
-  get hasExpired(): boolean {
-    return this.loss !== undefined || this.terms.clock.monotonic() >= this.expiresAt;
+  /** Call before the handler. @returns false if the lease is lost, or must be confirmed first. */
+  start(): boolean {
+    this.hasStarted = !this.hasEnded && this.terms.clock.monotonic() < this.startBy;
+    return this.hasStarted;
   }
 
-  /** If the worker dies from now on, this job is redelivered later than its others. */
+  /** Loses the lease if it has expired. Its timer cannot fire while the event loop is blocked. */
+  check(): void {
+    const { clock, leaseMs } = this.terms;
+    if (clock.monotonic() >= this.expiresAt)
+      this.lose(
+        `the event loop was blocked, or the brokers were unreachable, for longer than leaseMs (${leaseMs})`,
+      );
+  }
+
+  /** Afterwards the lease has ended, or `start` succeeds. */
+  *confirm(): Task<void> {
+    if (this.renewal === undefined && !this.hasEnded) yield* this.renew();
+    else yield* this.renewalEnd();
+  }
+
+  /** As `confirm`. If the worker dies from now on, this job is redelivered later than its others. */
   *lengthen(): Task<void> {
     this.invisibleMs = Math.min(2 * this.terms.leaseMs, invisibleMsMax);
-    const fields = { invisibleTime: String(this.invisibleMs) };
-    const response = yield* this.call(requests.changeInvisibleTime, fields, () => this.hasEnded);
-    if (response?.code !== responseCodes.success) this.lose("it could not be extended");
+    yield* this.renewalEnd();
+    yield* this.confirm();
   }
 
   private grantedAt(start: Micros): void {
     const { clock, leaseMs } = this.terms;
     this.expiresAt = start + leaseMs * millisecond;
+    this.startBy = start + Math.floor((leaseMs * millisecond) / renewalsPerLease);
     this.timer?.cancel();
-    this.timer = clock.at(start + Math.floor((leaseMs * millisecond) / renewalsPerLease), () =>
-      runSteps(this.renew()),
-    );
+    this.timer = clock.at(this.startBy, () => runSteps(this.renew()));
   }
 
   private *renew(): Task<void> {
     const { clock, leaders, leaseMs } = this.terms;
-    this.timer = clock.at(this.expiresAt, () =>
+    const giveUp = (): void =>
       this.lose(
         `it was not renewed for ${leaseMs} ms: ${leaders.problem ?? "the process was blocked or slow"}`,
-      ),
-    );
-    const renewal: Lease["renewal"] = {};
-    this.renewal = renewal;
+      );
     // The broker's new deadline counts from a time after that of the attempt.
     let attemptedAt = clock.monotonic();
+    const deadline = attemptedAt + leaseMs * millisecond;
+    this.timer?.cancel();
+    this.timer = clock.at(this.expiresAt, () => {
+      if (this.hasStarted) return giveUp();
+      this.timer = clock.at(deadline, giveUp);
+    });
+    const waiters: Done<void>[] = [];
+    this.renewal = waiters;
     const isOver = (): boolean => {
       attemptedAt = clock.monotonic();
       return this.hasEnded;
     };
-    const response = yield* this.call(
-      requests.changeInvisibleTime,
-      { invisibleTime: String(this.invisibleMs) },
-      isOver,
-    );
+    const request = this.request(requests.changeInvisibleTime, { invisibleTime: String(this.invisibleMs) });
+    const response = yield* leaders.call(this.brokerGroup, { ...request, lane: "renewals" }, isOver);
     this.renewal = undefined;
-    if (this.hasEnded || response === undefined) return renewal.ended?.();
-    if (response.code === responseCodes.success) this.grantedAt(attemptedAt);
-    else this.lose(remarkOf(response));
+    if (response?.code === responseCodes.success) this.renewedAt(attemptedAt);
+    else this.lose(response === undefined ? "the worker has stopped" : remarkOf(response));
+    for (const wake of waiters) wake(undefined, undefined);
   }
 
-  private call(code: number, more: Fields, isOver: () => boolean): Task<RemotingCommand | undefined> {
-    const { leaders, topic, group } = this.terms;
-    const fields = { consumerGroup: group, topic, extraInfo: this.receipt, ...more };
-    return leaders.call(this.brokerGroup, { code, fields }, isOver);
+  private renewedAt(start: Micros): void {
+    if (this.hasEnded) return;
+    const { clock, leaseMs } = this.terms;
+    this.grantedAt(start);
+    // On a slow path, every renewal arrives when the next one is due.
+    const soon = clock.monotonic() + (leaseMs * millisecond) / 10;
+    this.startBy = Math.min(this.expiresAt, Math.max(this.startBy, soon));
+    this.check();
+  }
+
+  private *renewalEnd(): Task<void> {
+    const { renewal } = this;
+    if (renewal !== undefined) yield* wait<void>((done) => void renewal.push(done));
+  }
+
+  private request(code: number, more: Fields): LeaderRequest {
+    const { topic, group } = this.terms;
+    return { code, fields: { consumerGroup: group, topic, extraInfo: this.receipt, ...more } };
   }
 
   /** Stops the renewals, and notifies the holder. */
@@ -121,15 +161,32 @@ export class Lease {
    * @returns undefined if no broker has responded.
    */
   *settle(code: number, fields: Fields = {}): Task<RemotingCommand | undefined> {
-    const { clock, leaseMs } = this.terms;
-    const { renewal } = this;
+    const { clock, leaders, leaseMs } = this.terms;
     this.end();
     // A renewal that arrived later would replace the time of the retry.
-    if (renewal !== undefined && code === requests.changeInvisibleTime)
-      yield* wait<void>((done) => {
-        renewal.ended = () => done(undefined, undefined);
-      });
+    if (code === requests.changeInvisibleTime) yield* this.renewalEnd();
     const deadline = clock.monotonic() + leaseMs * millisecond;
-    return yield* this.call(code, fields, () => clock.monotonic() >= deadline);
+    const isOver = (mayHaveApplied: boolean): boolean => {
+      this.mayBeSettled ||= mayHaveApplied;
+      return clock.monotonic() >= deadline;
+    };
+    return yield* leaders.call(this.brokerGroup, this.request(code, fields), isOver);
+  }
+
+  /**
+   * Returns a job that no handler has started. The broker gives the same receipt to the next worker, so that no attempt is
+   * spent. The request is therefore sent only once: a repeat could take the job from that worker.
+   */
+  *handBack(): Task<void> {
+    const { clock, leaders, leaseMs } = this.terms;
+    this.end();
+    yield* this.renewalEnd();
+    const deadline = clock.monotonic() + leaseMs * millisecond;
+    const request = this.request(requests.changeInvisibleTime, { invisibleTime: "0", unstarted: "true" });
+    yield* leaders.call(
+      this.brokerGroup,
+      request,
+      (_, attempts) => attempts > 0 || clock.monotonic() >= deadline,
+    );
   }
 }

@@ -2,6 +2,7 @@ import type { Done } from "../base/task.ts";
 import { type Micros, mebibyte } from "../base/units.ts";
 import { closedFault, QueueFault } from "./fault.ts";
 import { encodeJob, type NewJob } from "./job-format.ts";
+import type { SendWindow } from "./send-window.ts";
 import type { QueueContext } from "./topic-leaders.ts";
 import { overloadedFault, sizeOf, TopicSender, type WithdrawSend } from "./topic-sender.ts";
 
@@ -17,6 +18,7 @@ export class Producer {
   private readonly context: QueueContext;
   private readonly uniquePrefix: () => string;
   private readonly senders = new Map<string, TopicSender>();
+  private readonly windows = new Map<string, SendWindow>();
   private pendingSends = 0;
   private pendingBytes = 0;
   private idPrefix = "";
@@ -73,7 +75,7 @@ export class Producer {
         this.senders.delete(name);
         break;
       }
-    const sender = new TopicSender(this.context, topic);
+    const sender = new TopicSender(this.context, topic, this.windows);
     this.senders.set(topic, sender);
     return sender;
   }

@@ -43,7 +43,7 @@ interface InFlight {
 
 /** Longer than the 3 s after which a broker refuses a send that it cannot store. */
 const responseTimeout: Micros = 5 * second;
-/** The timeout allows for a link of 1 Mbit/s. */
+/** A connection is silent while a request is being uploaded, so the timeout allows for a link of 1 Mbit/s. */
 const transferTimePerByte: Micros = 8;
 const leaderCheckInterval: Micros = second;
 /** The patience with a request that waits on purpose. An idle worker then causes few lookups. */
@@ -159,7 +159,7 @@ export class TopicLeaders {
   /** Sends a request once. A group that has failed is paused. @param route is one of `usable`. */
   attempt(route: TopicRoute, request: LeaderRequest, done: (attempt: Attempt) => void): AbandonRequest {
     const { clock, links, routes } = this.context;
-    const { code, body, waitTime = 0 } = request;
+    const { code, body, lane, waitTime = 0 } = request;
     const leader = route.leader as string;
     const bytes = body?.length ?? 0;
     this.inFlightBytes += bytes;
@@ -167,7 +167,7 @@ export class TopicLeaders {
     const fields = { ...request.fields, ...addressedTo(route.name, route.groupId) };
     const abandon = links.send(
       leader,
-      { code, fields, timeout, ...(body && { body }) },
+      { code, fields, timeout, lane, ...(body && { body }) },
       (error, response) => {
         this.inFlightBytes -= bytes;
         this.inFlight.delete(entry);
@@ -212,18 +212,27 @@ export class TopicLeaders {
 
   /**
    * Sends a request to a group's leader until one responds. It may take effect more than once.
-   * @returns undefined once `isOver` is true before an attempt, or after `close`.
+   * @param isOver is asked before each attempt, and is told whether an earlier one may have taken effect, and their number.
+   * @returns undefined once `isOver` is true, or after `close`.
    */
-  *call(name: string, request: LeaderRequest, isOver: () => boolean): Task<RemotingCommand | undefined> {
-    while (!this.isClosed && !isOver()) {
+  *call(
+    name: string,
+    request: LeaderRequest,
+    isOver: (mayHaveApplied: boolean, attempts: number) => boolean,
+  ): Task<RemotingCommand | undefined> {
+    let [mayHaveApplied, attempts] = [false, 0];
+    while (!this.isClosed && !isOver(mayHaveApplied, attempts)) {
       const route = this.usable().find((usable) => usable.name === name);
       if (route === undefined) {
         yield* this.nextLookUp();
         continue;
       }
-      const { response } = yield* wait<Attempt>(
-        (done) => void this.attempt(route, request, (attempt) => done(undefined, attempt)),
+      const attempt = yield* wait<Attempt>(
+        (done) => void this.attempt(route, request, (result) => done(undefined, result)),
       );
+      const { response } = attempt;
+      attempts += 1;
+      mayHaveApplied ||= attempt.response === undefined && attempt.mayHaveApplied;
       if (response === undefined) continue;
       if (response.code !== responseCodes.systemError) return response;
       // For example, the leader is rebuilding its index.

@@ -5,9 +5,9 @@ import { isWritable, routeOfMessageGroup, type TopicRoute } from "../broker/clie
 import { requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import type { Timer } from "../io/clock.ts";
-import { DelayWindow } from "../io/delay-window.ts";
 import { closedFault, noTopicText, QueueFault, refusalOf, remarkOf } from "./fault.ts";
 import { type EncodedJob, encodeBatch } from "./job-format.ts";
+import { SendWindow } from "./send-window.ts";
 import { type Attempt, type LeaderRequest, type QueueContext, TopicLeaders } from "./topic-leaders.ts";
 
 /** A batch goes to one queue, so a larger one would spread the jobs unevenly. */
@@ -50,7 +50,7 @@ interface Lane {
 
 /** The state of the sends to one broker group. */
 interface Destination {
-  readonly window: DelayWindow;
+  readonly window: SendWindow;
   /** Lanes with a key that have jobs, and no request in flight. */
   readonly ready: LinkedQueue<Lane>;
   /** Whether the jobs without a key have the next turn. */
@@ -64,6 +64,7 @@ export class TopicSender {
   private readonly context: QueueContext;
   private readonly topic: string;
   private readonly leaders: TopicLeaders;
+  private readonly windows: Map<string, SendWindow>;
   private readonly unkeyed = newLane(undefined);
   /** Each is sending, or in exactly one `ready` queue, or in `unrouted`. */
   private readonly lanes = new Map<string, Lane>();
@@ -78,7 +79,9 @@ export class TopicSender {
   private turn: number;
   private isFlushScheduled = false;
 
-  constructor(context: QueueContext, topic: string) {
+  /** @param windows by broker group. All senders of a client share them. */
+  constructor(context: QueueContext, topic: string, windows: Map<string, SendWindow>) {
+    this.windows = windows;
     this.context = context;
     this.topic = topic;
     this.leaders = new TopicLeaders(context, topic, () => this.routesChanged());
@@ -93,7 +96,8 @@ export class TopicSender {
   admits(timeout: Micros): boolean {
     const now = this.context.clock.monotonic();
     const share = this.pendingBytes / this.destinations.size;
-    for (const { window } of this.destinations.values()) if (window.admits(share, timeout, now)) return true;
+    for (const { window } of this.destinations.values())
+      if (window.admits(share * window.contenders, timeout, now)) return true;
     return this.destinations.size === 0;
   }
 
@@ -158,7 +162,9 @@ export class TopicSender {
   private destinationOf({ name }: TopicRoute): Destination {
     const known = this.destinations.get(name);
     if (known !== undefined) return known;
-    const created = { window: new DelayWindow(), ready: new LinkedQueue<Lane>(), prefersUnkeyed: false };
+    const window = this.windows.get(name) ?? new SendWindow(this.context.clock);
+    this.windows.set(name, window);
+    const created = { window, ready: new LinkedQueue<Lane>(), prefersUnkeyed: false };
     this.destinations.set(name, created);
     return created;
   }
@@ -186,7 +192,7 @@ export class TopicSender {
     });
   }
 
-  private flush(): void {
+  flush(): void {
     if (this.pending.size === 0) return;
     const { leaders } = this;
     let routes = leaders.usable().filter(isWritable);
@@ -205,11 +211,10 @@ export class TopicSender {
   private sendNext(route: TopicRoute): boolean {
     const destination = this.destinationOf(route);
     const { window, ready } = destination;
-    if (!window.hasRoom) return false;
+    if (this.unkeyed.waiting.size + ready.size === 0 || !window.takeTurn(this)) return false;
     const takesUnkeyed = this.unkeyed.waiting.size > 0 && (destination.prefersUnkeyed || ready.size === 0);
     destination.prefersUnkeyed = !takesUnkeyed;
-    const lane = takesUnkeyed ? this.unkeyed : ready.shift();
-    if (lane === undefined) return false;
+    const lane = takesUnkeyed ? this.unkeyed : (ready.shift() as Lane);
     lane.queued = undefined;
     const batch = this.takeBatch(lane, window);
     if (batch.length === 0) {
@@ -224,12 +229,13 @@ export class TopicSender {
       else window.abandoned(ticket);
       this.settle(route, batch, attempt);
       this.release(lane);
+      window.wakeSenders();
       this.scheduleFlush();
     });
     return true;
   }
 
-  private takeBatch({ waiting }: Lane, window: DelayWindow): readonly PendingSend[] {
+  private takeBatch({ waiting }: Lane, window: SendWindow): readonly PendingSend[] {
     const now = this.context.clock.monotonic();
     const batch: PendingSend[] = [];
     let bytesLeft = Math.min(batchBytesMax, window.windowBytes - window.inFlightBytes);
@@ -263,8 +269,13 @@ export class TopicSender {
     const fields = { a: "quorumlog", b: this.topic, e: "-1", f: "0", g: bornAt, h: "0" };
     const [{ data, properties }] = batch as [PendingSend];
     return batch.length === 1
-      ? { code: requests.sendMessageV2, fields: { ...fields, i: properties }, body: data }
-      : { code: requests.sendBatch, fields: { ...fields, m: "true" }, body: encodeBatch(batch) };
+      ? { code: requests.sendMessageV2, lane: "sends", fields: { ...fields, i: properties }, body: data }
+      : {
+          code: requests.sendBatch,
+          lane: "sends",
+          fields: { ...fields, m: "true" },
+          body: encodeBatch(batch),
+        };
   }
 
   private settle(route: TopicRoute, batch: readonly PendingSend[], attempt: Attempt): void {

@@ -25,7 +25,10 @@ export type JobResult =
   { readonly kind: "completed" } | { readonly kind: "failed" | "refused"; readonly backoffMs: number };
 
 export interface WorkerEvents {
-  /** Starts the handler. @param done must be called once, in a later turn. */
+  /**
+   * Calls the handler. If that blocks the event loop, the clock must show it afterwards.
+   * @param done must be called once, in a later turn.
+   */
   run(job: StoredJob, lease: Lease, done: (result: JobResult) => void): void;
   /** A problem that the worker waits out or works around. An outage is reported once. */
   warn(fault: QueueFault): void;
@@ -47,6 +50,14 @@ const spareDeliveries = 5;
 const unsettledMax = 64;
 /** A worker that is busy for this long withdraws its pops, so that idle workers get the next jobs. */
 const busyWithdrawalDelay: Micros = 100 * millisecond;
+/** A worker in which no handler has become free for this long hands back the jobs that wait for one. */
+const handBackDelay: Micros = 500 * millisecond;
+/** After handlers have blocked the event loop for this long, the next one waits for a later turn, so that renewals can run. */
+const sliceTime: Micros = 10 * millisecond;
+/** The time that an aborted handler has to end, before its job is redelivered. */
+const abortGraceMs = 1_000;
+/** How long an aborted worker waits for the brokers to take back its jobs. */
+const abortTimeMax: Micros = second;
 /** Longer than a failover. */
 const outageWarningDelay: Micros = 3 * second;
 /** How long a stopping worker whose handlers have ended waits for the brokers. */
@@ -61,8 +72,14 @@ export class Worker {
   private readonly terms: LeaseTerms;
   private readonly fetcher: Fetcher;
   private readonly acknowledger: Acknowledger;
-  /** Jobs for which no handler is free. There are some only if several broker groups have delivered at once. */
+  /** Jobs that wait for a later turn or, if several broker groups have delivered at once, for a free handler. */
   private readonly waiting = new LinkedQueue<HeldJob>();
+  /** Jobs whose lease may be about to end. They return to `waiting` once a broker has renewed it. */
+  private readonly unconfirmed = new Set<HeldJob>();
+  /** Armed while jobs wait for a free handler. */
+  private handBackTimer: Timer | undefined;
+  /** Set from the end of a slice to the next turn. */
+  private isYielding = false;
   /**
    * Jobs that have had several deliveries without a result. One of them may crash its workers, so they run one at a time,
    * each with a longer lease. After a crash, the others then return without it.
@@ -71,9 +88,9 @@ export class Worker {
   private runningSuspect: Lease | undefined;
   /** At most `concurrency`. */
   private readonly running = new Set<Lease>();
-  /** The results that no broker has confirmed yet. */
+  /** The results and returned jobs that no broker has confirmed yet. */
   private unsettled = 0;
-  private state: "working" | "stopping" | "ended" = "working";
+  private state: "working" | "stopping" | "aborting" | "ended" = "working";
   private failure: QueueFault | undefined;
   private stopTimer: Timer | undefined;
   /** Set while the leaders have a problem. Each outage is reported once. */
@@ -90,7 +107,8 @@ export class Worker {
     this.terms = { clock: context.clock, leaders: this.leaders, topic, group, leaseMs };
     this.acknowledger = new Acknowledger(this.terms);
     this.fetcher = new Fetcher(this.terms, attempts + spareDeliveries, newPopId, {
-      popped: (deliveries) => this.receive(deliveries),
+      popped: (deliveries, sentAt) => this.receive(deliveries, sentAt),
+      ready: () => this.scheduleAdvance(),
       refused: (fault) => {
         this.failure ??= fault;
         this.stop();
@@ -99,34 +117,73 @@ export class Worker {
     this.scheduleAdvance();
   }
 
-  /** Takes no more jobs, and ends once those that it has are settled. */
+  /** Starts no more handlers, and ends once the jobs of those that run are settled. */
   stop(): void {
     if (this.state !== "working") return;
     this.state = "stopping";
     this.scheduleAdvance();
   }
 
-  /** Ends at once. The jobs that it has are redelivered when their leases expire. */
+  /** Waits for no handler. It ends the leases of their jobs, and lets the brokers redeliver those soon. */
   abort(why: string): void {
-    if (this.state === "ended") return;
+    if (this.isAborted) return;
+    const { clock } = this.context;
+    this.state = "aborting";
+    for (const lease of this.running) {
+      lease.lose(why);
+      this.track(lease.settle(requests.changeInvisibleTime, { invisibleTime: String(abortGraceMs) }));
+    }
+    this.running.clear();
+    this.stopTimer?.cancel();
+    this.stopTimer = clock.at(clock.monotonic() + abortTimeMax, () => this.end());
+    this.continueStop();
+  }
+
+  private get isAborted(): boolean {
+    return this.state === "aborting" || this.state === "ended";
+  }
+
+  private end(): void {
     this.state = "ended";
     this.stopTimer?.cancel();
-    for (const { lease } of [this.waiting, this.suspects].flatMap((jobs) => jobs.take(() => true)))
-      lease.end();
-    for (const lease of this.running) lease.lose(why);
     this.leaders.close();
     this.events.ended(this.failure);
   }
 
-  private receive(deliveries: readonly Popped[]): void {
+  private receive(deliveries: readonly Popped[], sentAt: Micros): void {
     if (this.state === "ended") return;
     for (const { brokerGroup, receipt, message } of deliveries) {
-      const lease = new Lease(this.terms, brokerGroup, receipt);
+      const lease = new Lease(this.terms, brokerGroup, receipt, sentAt);
       const isSuspect = lease.attempt > this.settings.attempts + 1;
       (isSuspect ? this.suspects : this.waiting).push({ job: jobOf(message), lease });
     }
-    this.startHandlers();
+    if (this.state === "working") this.startHandlers();
+    else this.handBack();
     this.scheduleAdvance();
+  }
+
+  /** Returns the jobs that no handler has started. */
+  private handBack(): void {
+    this.cancelHandBack();
+    const queued = [this.waiting, this.suspects].flatMap((jobs) => jobs.take(() => true));
+    for (const { lease } of [...queued, ...this.unconfirmed]) {
+      this.fetcher.owe(lease.brokerGroup);
+      this.track(lease.handBack());
+    }
+    this.unconfirmed.clear();
+  }
+
+  private cancelHandBack(): void {
+    this.handBackTimer?.cancel();
+    this.handBackTimer = undefined;
+  }
+
+  private track(settlement: Task<unknown>): void {
+    this.unsettled += 1;
+    runSteps(settlement, () => {
+      this.unsettled -= 1;
+      this.scheduleAdvance();
+    });
   }
 
   /** The handlers that end in one turn share a pop. */
@@ -135,6 +192,7 @@ export class Worker {
     this.isAdvanceScheduled = true;
     this.context.clock.soon(() => {
       this.isAdvanceScheduled = false;
+      this.isYielding = false;
       this.advance();
     });
   }
@@ -142,9 +200,10 @@ export class Worker {
   private advance(): void {
     if (this.state === "ended") return;
     this.startHandlers();
-    if (this.state === "stopping") return this.continueStop();
+    if (this.state !== "working") return this.continueStop();
     const { concurrency } = this.settings;
-    const free = concurrency - this.running.size - this.waiting.size - this.suspects.size;
+    const free =
+      concurrency - this.running.size - this.waiting.size - this.suspects.size - this.unconfirmed.size;
     if (free <= 0) this.fetcher.withdraw(busyWithdrawalDelay);
     else if (this.unsettled < concurrency + unsettledMax) this.fetcher.fetch(free);
     this.reportOutage();
@@ -152,8 +211,9 @@ export class Worker {
 
   private continueStop(): void {
     const { clock } = this.context;
-    const end = (): void => this.abort("the worker has stopped");
+    const end = (): void => this.end();
     this.fetcher.withdraw(0);
+    this.handBack();
     if (this.running.size > 0) {
       this.stopTimer?.cancel();
       this.stopTimer = undefined;
@@ -173,31 +233,57 @@ export class Worker {
   }
 
   private startHandlers(): void {
+    const { clock } = this.context;
+    const sliceEnd = clock.monotonic() + sliceTime;
     while (this.running.size < this.settings.concurrency) {
+      if (this.state !== "working" || this.isYielding) return;
+      this.cancelHandBack();
       const suspect = this.runningSuspect === undefined ? this.suspects.shift() : undefined;
       const held = suspect ?? this.waiting.shift();
       if (held === undefined) return;
-      const { lease } = held;
-      if (lease.loss !== undefined) continue;
-      this.running.add(lease);
-      if (suspect === undefined) this.run(held);
-      else {
-        this.runningSuspect = lease;
-        runSteps(lease.lengthen(), () =>
-          lease.loss === undefined ? this.run(held) : this.freeHandler(lease),
-        );
-      }
+      if (suspect !== undefined) this.runSuspect(suspect);
+      else if (held.lease.start()) this.run(held);
+      else this.confirm(held);
+      this.isYielding = clock.monotonic() >= sliceEnd;
+      if (this.isYielding) this.scheduleAdvance();
     }
+    if (this.waiting.size + this.suspects.size > 0)
+      this.handBackTimer ??= clock.at(clock.monotonic() + handBackDelay, () => {
+        this.handBackTimer = undefined;
+        if (this.running.size === this.settings.concurrency) this.handBack();
+      });
+  }
+
+  private confirm(held: HeldJob): void {
+    this.unconfirmed.add(held);
+    runSteps(held.lease.confirm(), () => {
+      if (!this.unconfirmed.delete(held)) return;
+      if (held.lease.loss === undefined) this.waiting.push(held);
+      else this.skip(held);
+      this.scheduleAdvance();
+    });
+  }
+
+  private runSuspect(held: HeldJob): void {
+    const { lease } = held;
+    this.running.add(lease);
+    this.runningSuspect = lease;
+    runSteps(lease.lengthen(), () => {
+      if (lease.start()) return this.run(held);
+      this.skip(held);
+      this.freeHandler(lease);
+    });
+  }
+
+  private skip({ job, lease }: HeldJob): void {
+    this.warn(job, `it was not started, because ${lease.loss?.message}`);
   }
 
   private run(held: HeldJob): void {
+    this.running.add(held.lease);
     this.events.run(held.job, held.lease, (result) => {
-      if (this.state === "ended") return;
-      this.unsettled += 1;
-      runSteps(this.settle(held, result), () => {
-        this.unsettled -= 1;
-        this.scheduleAdvance();
-      });
+      if (this.isAborted) return;
+      this.track(this.settle(held, result));
       this.freeHandler(held.lease);
     });
   }
@@ -208,46 +294,52 @@ export class Worker {
     this.scheduleAdvance();
   }
 
-  private *settle({ job, lease }: HeldJob, result: JobResult): Task<void> {
+  private *settle(held: HeldJob, result: JobResult): Task<void> {
+    const { job, lease } = held;
     const { topic, group, attempts } = this.settings;
-    if (lease.hasExpired) {
-      const why =
-        lease.loss?.message ??
-        `the event loop was blocked for longer than leaseMs (${this.settings.leaseMs})`;
-      this.warn(job, `it may run again, because ${why}`);
-    }
-    if (result.kind === "completed") return yield* this.report(job, this.acknowledge(lease));
+    // The broker may not have redelivered an expired job yet, so its result is still worth reporting.
+    const wasLost = lease.loss !== undefined;
+    lease.check();
+    if (lease.loss !== undefined) this.warn(job, `it may run again, because ${lease.loss.message}`);
+    if (result.kind === "completed") return this.report(held, yield* this.acknowledge(lease));
     // The handler has probably failed because of its signal, which is no fault of the job.
-    if (lease.loss !== undefined) return;
+    if (wasLost) return;
     const isLast = result.kind === "refused" || lease.attempt >= attempts;
     // The copy of a group's own dead letter would be delivered again, and copied in turn.
     if (isLast && topic !== deadLetterTopicOf(group)) {
       const response = yield* lease.settle(requests.sendMessageBack);
-      if (response === undefined || isSettled(response.code)) return;
+      if (response === undefined || isFinal(response.code)) return this.report(held, response);
       this.warn(job, `it cannot become a dead letter, and is retried: ${remarkOf(response)}`);
     }
     const retry = { invisibleTime: String(result.backoffMs), retry: "true" };
-    yield* this.report(job, lease.settle(requests.changeInvisibleTime, retry));
+    this.report(held, yield* lease.settle(requests.changeInvisibleTime, retry));
   }
 
   private acknowledge(lease: Lease): Task<RemotingCommand | undefined> {
     return wait((done) => this.acknowledger.add(lease, (response) => done(undefined, response)));
   }
 
-  private *report(job: StoredJob, settlement: Task<RemotingCommand | undefined>): Task<void> {
-    const response = yield* settlement;
-    if (response !== undefined && isSettled(response.code)) return;
+  private report({ job, lease }: HeldJob, response: RemotingCommand | undefined): void {
+    if (response?.code === responseCodes.success) return;
+    if (response?.code === responseCodes.staleReceipt) {
+      // The loss of a lease has been reported already.
+      if (!lease.mayBeSettled && lease.loss === undefined)
+        this.warn(
+          job,
+          "its result was not recorded, because the broker has redelivered it, or its group was reset",
+        );
+      return;
+    }
     const why =
       response === undefined ? (this.leaders.problem ?? "no broker has responded") : remarkOf(response);
     this.warn(job, `its result was not recorded, so it will be delivered again: ${why}`);
   }
 
   private warn({ id, topic }: StoredJob, text: string): void {
-    if (this.state !== "ended")
-      this.events.warn(new QueueFault("unavailable", `job ${id} of ${topic}: ${text}`));
+    if (!this.isAborted) this.events.warn(new QueueFault("unavailable", `job ${id} of ${topic}: ${text}`));
   }
 }
 
-/** A stale receipt means that an earlier attempt of the request has succeeded, or that the job has been redelivered. */
-const isSettled = (code: number): boolean =>
+/** After these responses, no request can use the receipt. */
+const isFinal = (code: number): boolean =>
   code === responseCodes.success || code === responseCodes.staleReceipt;

@@ -428,6 +428,14 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "No job is first delivered before the previous job of its key is settled.",
   },
+  "queue-lease": {
+    subject: "service",
+    sentence: "No handler has a live signal after its job has been delivered again.",
+  },
+  "queue-progress": {
+    subject: "service",
+    sentence: "On a slow link, a queue client wastes no delivery, and knows the outcome of most sends.",
+  },
   "queue-retention": {
     subject: "service",
     sentence: "Without a limit, no job expires before every group has finished it.",

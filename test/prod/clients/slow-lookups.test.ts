@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import { expect } from "chai";
-import { LogClient } from "#prod/index";
+import { LogClient, QueueClient } from "#prod/index";
 import { startCluster } from "#prod/testing/start-cluster";
 
 describe("a client whose names resolve slowly @slow", () => {
@@ -21,6 +21,14 @@ describe("a client whose names resolve slowly @slow", () => {
     await using cluster = await startCluster({ services: ["log"] });
     await using client = new LogClient({ peers: cluster.peers.replace("127.0.0.1", "2500.example") });
     expect((await client.append("a")).index).to.be.at.least(0);
+  });
+
+  it("creates a topic and sends a job, beside a name server whose name never resolves", async () => {
+    await using cluster = await startCluster({ services: ["brokers"] });
+    const nameServers = `1000000.example:1;${cluster.nameServers.replace("127.0.0.1", "1500.example")}`;
+    await using queue = new QueueClient({ nameServers, timeoutMs: 30_000 });
+    expect(await queue.create("emails")).to.equal(true);
+    expect((await queue.send("emails", "a")).id).to.be.a("string");
   });
 
   it("does not wait for a name that never resolves, if the log has another address", async () => {

@@ -24,8 +24,13 @@ export interface RemotingRequest {
   readonly code: number;
   readonly fields?: Fields;
   readonly body?: Uint8Array;
-  /** Includes the time to connect. */
+  /**
+   * For how long the connection may be silent. It starts again while a name is being resolved, while a response is
+   * arriving, and as long as only earlier requests are being answered.
+   */
   readonly timeout: Micros;
+  /** Each lane has its own connection, so that its requests and responses never wait behind those of another. */
+  readonly lane?: "sends" | "renewals" | undefined;
 }
 
 /** Fails a request that has no response yet, as its timeout would. */
@@ -34,6 +39,11 @@ export type AbandonRequest = (why: string) => void;
 interface Link {
   readonly connection: OutboundWire;
   isOpen: boolean;
+  /** The last sign of life other than a complete response. */
+  progressAt: Micros;
+  respondedAt: Micros;
+  /** The number of the latest request that has been answered. */
+  answeredUpTo: number;
   readonly waiting: Map<number, (response: RemotingCommand | LogError) => void>;
   /** Requests waiting for the connection to open or for buffer space, in order, keyed by request id. */
   readonly unsent: Map<number, Uint8Array>;
@@ -46,7 +56,7 @@ const tlsAdvice =
 /** A client's connections to brokers and name servers. Each request is sent at most once. */
 export class RemotingLinks {
   private readonly ports: RemotingPorts;
-  /** The link that new requests to an address use. */
+  /** The link that new requests use, by address and lane. */
   private readonly current = new Map<string, Link>();
   /** The open links: the current ones, and those that only await their last responses. */
   private readonly links = new Set<Link>();
@@ -63,15 +73,16 @@ export class RemotingLinks {
    */
   send(address: string, request: RemotingRequest, done: Done<RemotingCommand>): AbandonRequest {
     const { clock, sign } = this.ports;
-    const { code, body = noBody, timeout } = request;
+    const { code, body = noBody, timeout, lane } = request;
+    const number = ++this.requests;
     // Request ids are 32 bits wide, and 0 is reserved for a broker's notifications.
-    this.requests = (this.requests % 0x7fff_ffff) + 1;
-    const opaque = this.requests;
+    const opaque = ((number - 1) % 0x7fff_ffff) + 1;
     const addressed = this.addressees.complete(address, code, request.fields ?? {});
     const fields = sign?.({ fields: addressed, body }) ?? addressed;
     // Encode immediately: the caller may reuse its buffer.
     const frame = encodeCommand({ code, opaque, isResponse: false, isOneWay: false, fields, body });
-    const link = this.current.get(address) ?? this.dial(address);
+    const key = lane === undefined ? address : `${address} ${lane}`;
+    const link = this.current.get(key) ?? this.dial(address, key);
     const fail = (fault: FaultCode, why: string): void => {
       const retry = link.unsent.delete(opaque) ? "later" : "unknown";
       done(new LogError(fault, why, { retry }), undefined as never);
@@ -80,15 +91,21 @@ export class RemotingLinks {
       if (!link.waiting.delete(opaque)) return;
       timer.cancel();
       // The server may have died silently, so stop using this connection. Keep it open for requests still in flight.
-      this.retire(address, link);
+      this.retire(key, link);
       fail("unavailable", why);
     };
-    const timer = clock.at(clock.monotonic() + timeout, () =>
-      abandon(`${address} did not respond within ${Math.round(timeout / millisecond)} ms`),
-    );
+    const checkSilence = (): void => {
+      const heardAt =
+        link.answeredUpTo < number ? Math.max(link.progressAt, link.respondedAt) : link.progressAt;
+      if (heardAt + timeout > clock.monotonic()) timer = clock.at(heardAt + timeout, checkSilence);
+      else abandon(`${address} did not respond within ${Math.round(timeout / millisecond)} ms`);
+    };
+    let timer = clock.at(clock.monotonic() + timeout, checkSilence);
     link.waiting.set(opaque, (response) => {
       timer.cancel();
       if (response instanceof LogError) return fail(response.code, response.message);
+      link.respondedAt = clock.monotonic();
+      link.answeredUpTo = Math.max(link.answeredUpTo, number);
       this.addressees.learn(code, response);
       done(undefined, response);
     });
@@ -97,10 +114,11 @@ export class RemotingLinks {
     return abandon;
   }
 
-  private dial(address: string): Link {
+  private dial(address: string, key: string): Link {
+    const { clock } = this.ports;
     let hasResponded = false;
     const lost = (why: string): void => {
-      if (this.current.get(address) === link) this.current.delete(address);
+      if (this.current.get(key) === link) this.current.delete(key);
       this.drop(link, new LogError("unavailable", `${address} does not respond: ${why}`));
     };
     const connection = this.ports.wires.connect(address, remotingProtocol, {
@@ -108,28 +126,39 @@ export class RemotingLinks {
         link.isOpen = true;
         flush(link);
       },
+      progress: () => {
+        link.progressAt = clock.monotonic();
+      },
       frame: (frame) => {
         const response = commandOf(frame);
         if (response === undefined) return lost("it does not speak RocketMQ's remoting protocol");
         hasResponded = true;
         const onResponse = link.waiting.get(response.opaque);
         link.waiting.delete(response.opaque);
-        if (this.current.get(address) !== link) this.retire(address, link);
+        if (this.current.get(key) !== link) this.retire(key, link);
         onResponse?.(response);
       },
       drained: () => flush(link),
       closed: (reason, why = reason) =>
         lost(link.isOpen && !hasResponded && reason !== "timeout" ? `${why}. ${tlsAdvice}` : why),
     });
-    const link: Link = { connection, isOpen: false, waiting: new Map(), unsent: new Map() };
-    this.current.set(address, link);
+    const link: Link = {
+      connection,
+      isOpen: false,
+      progressAt: Number.NEGATIVE_INFINITY,
+      respondedAt: Number.NEGATIVE_INFINITY,
+      answeredUpTo: 0,
+      waiting: new Map(),
+      unsent: new Map(),
+    };
+    this.current.set(key, link);
     this.links.add(link);
     return link;
   }
 
   /** Sends no further request on a link, and closes it once none is in flight. */
-  private retire(address: string, link: Link): void {
-    if (this.current.get(address) === link) this.current.delete(address);
+  private retire(key: string, link: Link): void {
+    if (this.current.get(key) === link) this.current.delete(key);
     if (link.waiting.size === 0 && this.links.delete(link)) link.connection.close();
   }
 

@@ -35,6 +35,8 @@ interface PendingPop {
   readonly group: string;
   readonly topic: string;
   readonly countMax: number;
+  /** A larger message is delivered alone. */
+  readonly bytesMax: number;
   readonly invisibleMs: number;
   readonly filter: Filter;
   /** Takes precedence over the `retryMaxTimes` of its group. */
@@ -103,6 +105,7 @@ export class Pops {
       consumerGroup: group = "",
       topic = "",
       maxMsgNums,
+      maxMsgBytes,
       invisibleTime,
       pollTime,
       popId,
@@ -111,6 +114,7 @@ export class Pops {
       expType,
       maxReconsumeTimes,
       retry,
+      unstarted,
       parkedFor,
       attemptId = "",
     } = fields;
@@ -119,6 +123,7 @@ export class Pops {
     if (code !== requests.popMessage) {
       const receipt = receiptOf(fields, this.context.state);
       if (code === requests.ackMessage) return this.settleOrExtend(topic, receipt, reply);
+      if (unstarted === "true" && invisibleMs === 0) this.takeBack(topic, receipt);
       const hasFailed = retry === "true";
       const parking = parkedFor === undefined ? undefined : { client: parkedFor, attemptId };
       return this.settleOrExtend(
@@ -141,6 +146,7 @@ export class Pops {
       group,
       topic,
       countMax: Math.max(1, Number(maxMsgNums) || 1),
+      bytesMax: Number(maxMsgBytes) > 0 ? Number(maxMsgBytes) : Number.POSITIVE_INFINITY,
       invisibleMs,
       filter,
       // As for remoting clients, a negative number selects the default.
@@ -151,6 +157,13 @@ export class Pops {
       idlePosition: undefined,
     };
     this.serve(pending, () => this.wait(pending));
+  }
+
+  /** A consumer returns a message that it has not begun to process, so the next one gets it under the same attempt. */
+  private takeBack(popped: string, receipt: Receipt): void {
+    const delivery = this.context.state.deliveries.find(receipt);
+    if (this.isOpen && delivery?.attempt === receipt.attempt && delivery.until > this.now)
+      this.surplus.add(receipt.group, popped, [delivery]);
   }
 
   /** The response's field `stale` lists the receipts that have acknowledged nothing. */
@@ -348,7 +361,7 @@ export class Pops {
   private *deliver(pending: PendingPop, taken: readonly Delivery[]): Task<undefined> {
     const { state, log } = this.context;
     const { group, topic } = pending;
-    const { responseBytesMax } = state.capacity;
+    const responseBytesMax = Math.min(state.capacity.responseBytesMax, pending.bytesMax);
     const receipts = taken.map((delivery) => receiptFor(pending, delivery));
     const texts = receipts.map((receipt) => receiptText(state, topic, receipt));
     if (taken.length > 0)

@@ -99,7 +99,7 @@ interface Part {
   readonly body: Uint8Array;
 }
 
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Its properties are decoded only when it is encoded, which for a large batch is in a later turn. */
 class BatchPart implements Part {

@@ -55,7 +55,7 @@ const at = {
 /** Replaces an IPv6 address, because `Host` holds only IPv4. */
 const unknownHost: Host = { ip: "0.0.0.0", port: 0 };
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const topicAt = remembering((bytes) => decoder.decode(bytes));
 const encodedTopic = rememberingText((topic) => encoder.encode(topic));
 const numberOfIp = rememberingText((ip) => getU32(Uint8Array.from([...ip.split("."), 0, 0, 0], Number), 0));

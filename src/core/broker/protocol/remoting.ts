@@ -42,7 +42,7 @@ const languages = "JAVA CPP DOTNET PYTHON DELPHI ERLANG RUBY OTHER HTTP GO PHP O
 /** The constant parts of a header are text, because JSON.stringify takes longer for them than for the rest. */
 const headerEnd = `"serializeTypeCurrentRPC":"JSON","version":${protocolVersion}}`;
 const headerBytesMax = 1 * mebibyte;
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 export const noBody: Uint8Array = new Uint8Array(0);
 
 export function encodeCommand({

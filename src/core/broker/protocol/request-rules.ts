@@ -167,6 +167,7 @@ const brokerRequests: RequestRules = new Map([
         consumerGroup: groupName,
         topic: name,
         maxMsgNums: int,
+        maxMsgBytes: int,
         invisibleTime,
         pollTime: long,
         // A pop that can be withdrawn waits for `longPollTime` instead.
@@ -193,7 +194,11 @@ const brokerRequests: RequestRules = new Map([
   [requests.ackMessage, rule("read", receipt, responseCodes.staleReceipt)],
   [
     requests.changeInvisibleTime,
-    rule("read", { ...receipt, invisibleTime, retry: optional(name) }, responseCodes.illegalMessage),
+    rule(
+      "read",
+      { ...receipt, invisibleTime, retry: optional(name), unstarted: optional(name) },
+      responseCodes.illegalMessage,
+    ),
   ],
   [
     requests.sendMessageBack,

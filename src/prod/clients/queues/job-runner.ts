@@ -1,9 +1,12 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { invisibleMsMax } from "../../../core/broker/protocol/request-rules.ts";
 import { Refusal } from "../../../core/program/json-outcome.ts";
 import type { StoredJob } from "../../../core/queue/job-format.ts";
 import type { Lease } from "../../../core/queue/lease.ts";
 import type { JobResult } from "../../../core/queue/worker.ts";
 import { escapeControls } from "../../platform/process/escape-controls.ts";
+import type { Turns } from "../../platform/process/turn.ts";
 import { shown } from "../common/client-input.ts";
 import { decompressed, isCompressed, LeasedJob, plainBytesMax } from "./jobs.ts";
 import type { Job, WorkOptions } from "./queue-options.ts";
@@ -21,26 +24,49 @@ function printError(error: unknown, job: Job | undefined): void {
   process.stderr.write(`quorumlog: ${escapeControls(about + text)}\n`);
 }
 
-/** Calls the application's functions for a worker. No exception of theirs escapes. */
+/** Calls the application's functions for a worker, in the asynchronous context of its creation. No exception of theirs escapes. */
 export class JobRunner {
   private readonly handler: (job: Job) => unknown;
   private readonly backoffMs: NonNullable<WorkOptions["backoffMs"]>;
   private readonly onError: NonNullable<WorkOptions["onError"]>;
+  private readonly turns: Turns;
+  private readonly inCallersContext = AsyncLocalStorage.snapshot();
+  /** The turn of the last compressed job. The worker cannot see how long such a job's handler blocks, so each gets its own. */
+  private lastTurn: Promise<unknown> = Promise.resolve();
 
   constructor(
     handler: (job: Job) => unknown,
     { backoffMs = defaultBackoffMs, onError = printError }: WorkOptions,
+    turns: Turns,
   ) {
+    this.turns = turns;
     this.handler = handler;
     this.backoffMs = backoffMs;
     this.onError = onError;
   }
 
-  async run(stored: StoredJob, lease: Lease): Promise<JobResult> {
+  /** Calls the handler before it returns, unless the job is compressed. */
+  run(stored: StoredJob, lease: Lease): Promise<JobResult> {
     const { message } = stored;
-    // This also moves the handler out of the worker's call stack.
-    const data = await (isCompressed(message) ? decompressed(message) : message.body);
-    const job = new LeasedJob(stored, data ?? message.body, lease);
+    return this.inCallersContext(() =>
+      isCompressed(message) ? this.runCompressed(stored, lease) : this.handle(stored, message.body, lease),
+    );
+  }
+
+  private async runCompressed(stored: StoredJob, lease: Lease): Promise<JobResult> {
+    const plain = this.lastTurn.then(() => nextTurn()).then(() => decompressed(stored.message));
+    this.lastTurn = plain;
+    const data = await plain;
+    this.turns.enter();
+    lease.check();
+    // The worker ignores the failure of a job whose lease is lost.
+    return lease.loss === undefined
+      ? await this.handle(stored, data, lease)
+      : { kind: "failed", backoffMs: 0 };
+  }
+
+  private async handle(stored: StoredJob, data: Uint8Array | undefined, lease: Lease): Promise<JobResult> {
+    const job = new LeasedJob(stored, data ?? stored.message.body, lease, this.turns);
     const { handler } = this;
     try {
       if (data === undefined)
@@ -68,8 +94,10 @@ export class JobRunner {
   report(error: unknown, job?: Job): void {
     const { onError } = this;
     // It may be an async function.
-    Promise.resolve()
-      .then(() => onError(error, job))
-      .catch((thrown: unknown) => printError(thrown, undefined));
+    this.inCallersContext(() =>
+      Promise.resolve()
+        .then(() => onError(error, job))
+        .catch((thrown: unknown) => printError(thrown, undefined)),
+    );
   }
 }

@@ -1,8 +1,11 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { mebibyte } from "../../../core/base/units.ts";
 import { sysFlags } from "../../../core/broker/protocol/codes.ts";
 import type { StoredMessage } from "../../../core/broker/protocol/message.ts";
 import type { StoredJob as JobMessage } from "../../../core/queue/job-format.ts";
 import type { Lease } from "../../../core/queue/lease.ts";
+import type { Turns } from "../../platform/process/turn.ts";
+import { checkingLease } from "../common/leased-signal.ts";
 import type { Job, StoredJob } from "./queue-options.ts";
 
 /** The limit on the data of a compressed message. */
@@ -42,22 +45,30 @@ export class ReadJob implements StoredJob {
 export class LeasedJob extends ReadJob implements Job {
   readonly attempt: number;
   readonly #lease: Lease;
+  readonly #turns: Turns;
   #signal: AbortSignal | undefined;
 
-  constructor(job: JobMessage, data: Uint8Array, lease: Lease) {
+  constructor(job: JobMessage, data: Uint8Array, lease: Lease, turns: Turns) {
     super(job, data);
     this.attempt = lease.attempt;
     this.#lease = lease;
+    this.#turns = turns;
   }
 
   get signal(): AbortSignal {
     if (this.#signal !== undefined) return this.#signal;
     const controller = new AbortController();
-    const { loss } = this.#lease;
-    if (loss !== undefined) controller.abort(loss);
+    const lease = this.#lease;
+    const inCallersContext = AsyncLocalStorage.snapshot();
+    const check = (): void => {
+      this.#turns.enter();
+      lease.check();
+      if (lease.loss !== undefined) inCallersContext(() => controller.abort(lease.loss));
+    };
     // The listeners are the application's code, and must not run inside the worker's.
-    else this.#lease.onLost = (reason) => queueMicrotask(() => controller.abort(reason));
-    this.#signal = controller.signal;
+    lease.onLost = () => queueMicrotask(check);
+    check();
+    this.#signal = checkingLease(controller.signal, check);
     return this.#signal;
   }
 }

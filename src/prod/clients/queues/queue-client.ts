@@ -222,7 +222,7 @@ export class QueueClient {
    * Runs a handler for each job of a topic. A job is completed when the handler returns, and retried when it throws. A
    * `Refusal` makes it a dead letter at once. The worker waits for a missing topic, and through outages.
    * @returns once the signal is aborted or the client is closed, and the running handlers have finished.
-   * @throws QueueFault if the arguments are invalid, or the brokers deny access.
+   * @throws QueueFault if the arguments are invalid, the brokers deny access, or they are Apache's.
    */
   async work(topic: string, options: WorkOptions, handler: (job: Job) => unknown): Promise<void> {
     const settings = argument(() => checkedSettings(topic, options));
@@ -230,6 +230,7 @@ export class QueueClient {
     const runner = new JobRunner(
       argument(() => checkedFunction("the handler", handler)),
       options,
+      this.turns,
     );
     if (this.closing !== undefined) throw closedFault();
     if (signal?.aborted === true) return;
@@ -239,11 +240,13 @@ export class QueueClient {
     });
     this.turns.enter();
     const worker = new Worker(this.context, settings, () => String(++this.pops), {
-      run: (job, lease, done) =>
+      run: (job, lease, done) => {
         void runner.run(job, lease).then((result) => {
           this.turns.enter();
           done(result);
-        }),
+        });
+        this.turns.enter();
+      },
       warn: (fault) => runner.report(fault),
       ended,
     });
@@ -351,7 +354,7 @@ export class QueueClient {
 
   /**
    * Stops the workers and waits for their running handlers, then cancels all other calls and closes the connections.
-   * After `timeoutMs`, by default 30,000, it aborts the signals of the remaining jobs and waits no longer.
+   * After `timeoutMs`, by default 30,000, it aborts the signals of the remaining jobs, and returns those to the brokers.
    */
   async close(options?: Pick<CallOptions, "timeoutMs">): Promise<void> {
     const timeoutMs = argument(() => {

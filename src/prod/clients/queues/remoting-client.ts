@@ -31,7 +31,7 @@ export class RemotingClient {
   }
 
   /**
-   * @param msMax includes the time to connect.
+   * @param msMax as the `timeout` of a `RemotingRequest`.
    * @throws LogError unavailable if the server does not respond. Its `retry` is `unknown` once the request
    * has been sent.
    */

@@ -7,6 +7,9 @@ const explanations = {
   "queue-delivery":
     "Every stored job is completed or becomes a dead letter in each group, and no refused job is delivered.",
   "queue-content": "A job keeps its id, topic, data, key and headers in every delivery and as a dead letter.",
+  "queue-lease": "No handler has a live signal after its job has been delivered again.",
+  "queue-progress":
+    "While the brokers are healthy and a client is not paused, it wastes no delivery, and few of its sends have an unknown outcome.",
   "queue-order":
     "No job is first delivered before its key's predecessor is completed or has become a dead letter.",
   "queue-retention":

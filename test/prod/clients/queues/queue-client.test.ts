@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import * as fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { deflateSync } from "node:zlib";
@@ -57,7 +58,7 @@ describe("a queue client without servers", () => {
       [() => queue.send("t", "x", { headers: { DELAY: "3" } }), /reserved/],
       [() => queue.send("t", "x", { headers: { a: 1 } }), /the header "a"/],
       [() => queue.send("t", "x", { headers: new Map([["a", "b"]]) }), /plain object/],
-      [() => queue.send("t", "x", { headers: { a: "é".repeat(17_000) } }), /32767/],
+      [() => queue.send("t", "x", { headers: { a: "é".repeat(17_000) } }), /31744/],
       [() => queue.create("t", { queues: 0 }), /queues is 0/],
       [() => work({ group: undefined }), /the group is undefined/],
       [() => work({ concurrency: 1.5 }), /concurrency is 1.5/],
@@ -281,7 +282,7 @@ describe("a queue client on two broker groups with TLS and access control @slow"
     await queue.send(topic, "slow");
     const client = connect("operator");
     let signal: AbortSignal | undefined;
-    const working = client.work(topic, { group: topic, leaseMs: 1_000 }, (job) => {
+    const working = client.work(topic, { group: topic, leaseMs: 600_000 }, (job) => {
       signal = job.signal;
       return new Promise(() => undefined);
     });
@@ -295,9 +296,75 @@ describe("a queue client on two broker groups with TLS and access control @slow"
     const topic = await newTopic();
     await queue.send(topic, "blocks");
     const errors = [];
-    const block = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_050);
+    const block = () => blockFor(1_050);
     await take(topic, 1, { leaseMs: 1_000, onError: ({ message }) => errors.push(message) }, block);
-    expect(errors.join()).to.match(/it may run again, because the event loop was blocked/);
+    expect(errors.join()).to.match(/it may run again, because .* the event loop was blocked/);
+  });
+
+  const blockFor = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+  it("shows a handler that has blocked the event loop beyond its lease an aborted signal", async () => {
+    const topic = await newTopic();
+    await queue.send(topic, "blocks");
+    const seen = [];
+    await take(topic, 1, { leaseMs: 1_000 }, ({ signal }) => {
+      blockFor(1_050);
+      seen.push(signal.aborted, signal.reason.code);
+    });
+    expect(seen).to.deep.equal([true, "lease-lost"]);
+  });
+
+  it("gives the event loop a turn between handlers that block it", async () => {
+    const topic = await newTopic();
+    await Promise.all(Array.from({ length: 8 }, () => queue.send(topic, "blocks")));
+    let isSameTurn = false;
+    const seen = [];
+    await take(topic, 8, { concurrency: 16 }, () => {
+      seen.push(isSameTurn);
+      isSameTurn = true;
+      setImmediate(() => {
+        isSameTurn = false;
+      });
+      blockFor(20);
+    });
+    expect(seen).to.deep.equal(Array(8).fill(false));
+  });
+
+  it("calls the functions of a worker in the asynchronous context of work", async () => {
+    const [topic, client, tenant] = [await newTopic(), connect("operator"), new AsyncLocalStorage()];
+    await tenant.run("sender", () => client.create(topic));
+    await tenant.run("sender", () => Promise.all(["fails", "waits"].map((text) => client.send(topic, text))));
+    const seen = new Set();
+    const see = (what: string) => seen.add(`${what} as ${tenant.getStore()}`);
+    const options = {
+      group: topic,
+      concurrency: 2,
+      onError: () => see("onError"),
+      backoffMs: () => see("backoffMs").size * 60_000,
+    };
+    const working = tenant.run("worker", () =>
+      client.work(topic, options, ({ text, signal }) => {
+        see(text);
+        if (text === "fails") throw new Error("no");
+        return new Promise((resolve) => signal.addEventListener("abort", () => resolve(see("listener"))));
+      }),
+    );
+    await until(() => expect(seen.size).to.equal(4));
+    await Promise.all([tenant.run("closer", () => client.close({ timeoutMs: 1 })), working]);
+    const callbacks = ["fails", "waits", "onError", "backoffMs", "listener"];
+    expect([...seen]).to.have.members(callbacks.map((what) => `${what} as worker`));
+  });
+
+  it("keeps the headers of a job at their limit, also in its dead letter", async () => {
+    const topic = await newTopic();
+    const headers = { "\ufeffid": "7", context: "x".repeat(31_680) };
+    await queue.send(topic, "", { headers });
+    const jobs = await take(topic, 1, {}, () => {
+      throw new Refusal("no");
+    });
+    await until(async () => expect(await Array.fromAsync(queue.deadLetters(topic))).to.have.length(1));
+    jobs.push(...(await Array.fromAsync(queue.deadLetters(topic))));
+    expect(jobs.map((job) => job.headers)).to.deep.equal([headers, headers]);
   });
 
   it("suggests a certificate when the servers close its connections", async () => {

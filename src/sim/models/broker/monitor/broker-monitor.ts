@@ -616,6 +616,7 @@ export class BrokerMonitor implements ServerModel {
           ...(fields["retry"] === "true" && { hasFailed: true as const }),
           ...(client !== undefined && { parking: { client, attemptId } }),
         };
+        if (fields["unstarted"] === "true") this.popsOf({ group, topic }).handedBack(receipt);
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
       }
       case requests.listParkedLeases:

@@ -114,6 +114,19 @@ export class PopModel {
     return isPolling && this.topic !== `%RETRY%${this.group}` ? this.group : undefined;
   }
 
+  /** A consumer has not started a message, whose lease may have ended meanwhile. */
+  handedBack(receipt: Receipt): void {
+    const { context } = this;
+    const isHeld = (context.state().subscription(this.group, receipt.topic)?.open ?? []).some(
+      ({ queue, offset, attempt, until }) =>
+        queue === receipt.queue &&
+        offset === receipt.offset &&
+        attempt === receipt.attempt &&
+        until > context.nowMs(),
+    );
+    if (isHeld && context.isServing()) this.surplus.add(this.receiptText(receipt));
+  }
+
   steppedDown(): void {
     this.surplus.clear();
   }
