@@ -182,9 +182,10 @@ export class Router {
     link.drop(turn, error, disconnect);
   }
 
-  /** The latest failure, for the message of a call that times out. */
+  /** For the message of a call that times out: the latest failure, or why the nodes that are up reject the client. */
   get lastError(): LogError | undefined {
-    return this.latestError;
+    if (this.links.some(({ state }) => state === "ready")) return this.latestError;
+    return this.links.find(({ lastError }) => lastError?.retry === "never")?.lastError ?? this.latestError;
   }
 
   noteRefusal(error: LogError): void {

@@ -8,6 +8,6 @@ import type { Connection, ConnectionEvents } from "./network.ts";
 export interface MemberNetwork {
   /** @param accept is called once the other end has proved to be a member. Its previous connection is closed by then. */
   listen(accept: (connection: Connection, member: NodeId) => ConnectionEvents): void;
-  /** Send only after `opened`. A member that runs an earlier release closes the connection with `protocol` instead. */
+  /** Send only after `opened`. */
   connect(member: NodeId, events: ConnectionEvents): Connection;
 }

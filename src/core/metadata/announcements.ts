@@ -29,7 +29,7 @@ const ignore = (): void => undefined;
 
 /**
  * Exchanges announcements with each other member, once. They change only with a restart, after which that server
- * begins new exchanges. They are not in the log, so earlier releases need not read them.
+ * begins new exchanges. They are not in the log.
  */
 export class Announcements {
   private readonly options: AnnouncementsOptions;
@@ -86,7 +86,7 @@ export class Announcements {
       },
       drained: ignore,
       closed: (reason) => {
-        // An earlier release is asked less often.
+        // A server that has refused this one is asked less often.
         if (reason !== "protocol") this.attempts.delete(node);
       },
     });

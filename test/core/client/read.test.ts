@@ -7,6 +7,7 @@ import { clientConfig, defaultClientConfig } from "#core/client/client-config";
 import type { ClientEffect, Target } from "#core/client/client-event";
 import { ClientMachine } from "#core/client/client-machine";
 import type { LogEntry, NodeStatus } from "#core/commitlog/protocol";
+import { decodeRequest } from "#core/commitlog/request-codec";
 import { defaultLimits } from "#core/node/config";
 import { anyStatus } from "../commitlog/protocol-messages.ts";
 import { codeOf, Harness, notLeader, type Outcome, withEachFirstNode } from "./harness.ts";
@@ -346,6 +347,21 @@ describe("client handshakes", () => {
     assign(nodes);
     h.run(3 * second);
     expect(codeOf(entry)).to.equal("ok");
+  });
+
+  it("says how to upgrade its nodes of 0.4, also if one of them is down", () => {
+    for (const absent of [-1, 0, 1, 2]) {
+      const h = new Harness([0, 1, 2].map((n) => (n === absent ? "absent" : notLeader)));
+      h.nodes.forEach((node) => {
+        node.frame = (frame, link) => node.send(link, fault(decodeRequest(frame), "wrong-version"));
+      });
+      const calls = [get(h, 1), h.append("a", 3 * second), h.append("b", 4 * second)];
+      h.run(60 * second);
+      for (const call of calls) {
+        expect(codeOf(call)).to.equal(absent < 0 ? "wrong-version" : "timeout");
+        expect(call.error?.message).to.contain("stop all servers, upgrade them");
+      }
+    }
   });
 
   it("rejects a node that answers with another id", () => {

@@ -123,7 +123,7 @@ export class Completeness {
     return report.at >= Math.max(since, clock.monotonic() - reportLifetime) ? report.holdings : undefined;
   }
 
-  /** Asks peers for their reports. Releases up to 0.4 ignore the request. */
+  /** Asks peers for their reports. */
   ask(): void {
     const { group, others, send } = this.options;
     for (const peer of others()) send(peer, encodeHoldingsRequest(group));

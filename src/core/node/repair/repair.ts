@@ -112,7 +112,6 @@ export class Repair {
     const peer = this.options.others[this.peerCursor % this.options.others.length];
     assert(peer !== undefined, "a peer to ask");
     this.ticksLeft = this.patienceTicks;
-    // Earlier versions ignore this request, and respond to the fetch with an offer.
     if (job.range.stateLost === true)
       this.options.send(peer, encodeOfferRequest(this.options.group, job.range.after.index));
     this.options.send(peer, encodeFetch(this.options.group, job.end.index + 1, targetEnd(job).index));

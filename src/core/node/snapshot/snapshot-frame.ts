@@ -43,17 +43,14 @@ export function encodeOfferRequest(group: GroupId, index: number): Uint8Array {
   return encodeChunkRequest(group, { index, offset: offerRequestOffset });
 }
 
-/**
- * A chunk request with this offset asks for the offer of the latest snapshot at or before the index. Release 0.3
- * and earlier ignore it.
- */
+/** A chunk request with this offset asks for the offer of the latest snapshot at or before the index. */
 export const baseRequestOffset: number = offerRequestOffset - 1;
 
 export function encodeBaseRequest(group: GroupId, index: number): Uint8Array {
   return encodeChunkRequest(group, { index, offset: baseRequestOffset });
 }
 
-/** A chunk request with this offset asks for the receiver's `Holdings`. Release 0.4 and earlier ignore it. */
+/** A chunk request with this offset asks for the receiver's `Holdings`. */
 export const holdingsRequestOffset: number = offerRequestOffset - 2;
 
 export function encodeHoldingsRequest(group: GroupId): Uint8Array {

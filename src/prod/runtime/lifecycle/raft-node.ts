@@ -120,7 +120,7 @@ export class RaftNode {
       report: () => this.report(),
       isStarved: this.monitor.isStarved,
       distrusted: (address, service, why) => {
-        // Earlier releases reject a channel, and are healthy peers all the same.
+        // A channel's failure would replace the reason for which the peer's link was refused.
         if (service !== "client" && service !== "peer-channel") this.reportHandshakeFailure(address, why);
       },
     });
