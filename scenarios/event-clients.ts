@@ -5,7 +5,7 @@ import { clientScenario } from "./support/service-scenario.ts";
 
 export const eventClients: Scenario = clientScenario({
   name: "event-clients",
-  summary: "new clients append bursts of events, and read them on thin links",
+  summary: "new clients append and read events on thin links",
   roles: { node: [1, 3] },
   rolesMin: { node: 1 },
   createService: (world) => new EventClients(world),

@@ -5,7 +5,7 @@ import { clientScenario } from "./support/service-scenario.ts";
 
 export const lockClients: Scenario = clientScenario({
   name: "lock-clients",
-  summary: "lock clients have thin links, pause, and make bursts of calls",
+  summary: "lock clients pause, and make bursts of calls on thin links",
   roles: { server: [1, 3] },
   rolesMin: { server: 1 },
   createService: lockLeaders,

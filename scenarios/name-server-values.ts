@@ -5,7 +5,7 @@ import { storedValues } from "#sim/models/broker/name-server-values";
 /** A name server keeps what it has acknowledged, and never applies a change that it has refused. */
 export const nameServerValues: Scenario = {
   name: "name-server-values",
-  summary: "a name server stores key-value pairs through crashes and disk faults",
+  summary: "a name server keeps its key-value pairs through crashes",
   nodes: [],
   roles: { names: 1 },
   createService: storedValues,

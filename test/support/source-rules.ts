@@ -133,7 +133,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/commitlog/",
     "src/core/storage/format/",
   ],
-  "src/core/events/": ["src/core/events/", "src/core/base/", "src/core/commitlog/", "src/core/program/"],
+  "src/core/events/": [
+    "src/core/events/",
+    "src/core/base/",
+    "src/core/io/",
+    "src/core/commitlog/",
+    "src/core/program/",
+  ],
   "src/core/ledger/": ["src/core/ledger/", "src/core/base/", "src/core/io/"],
   "src/core/stream/": [
     "src/core/stream/",

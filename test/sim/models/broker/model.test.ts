@@ -46,11 +46,12 @@ describe("the model of brokers", () => {
       properties: { __SHARDINGKEY: "k" },
     } as unknown as Message;
     for (const at of [1, 2]) model.apply(at, { kind: "message", note: {}, message });
+    const scans = [{ queue: 0, offset: 0, commitLogOffset: 1, runs: [2, model.queue("t", 0).all[0].order] }];
     const take = (now: number) =>
       (
         model.apply(3, {
           kind: "take",
-          take: { group: "g", topic: "t", countMax: 8, now, invisibleMs: 10 },
+          take: { group: "g", topic: "t", countMax: 8, now, invisibleMs: 10, scans },
         }) as { offset: number; attempt: number }[]
       ).map(({ offset, attempt }) => [offset, attempt]);
     const acknowledge = (attempt: number) =>

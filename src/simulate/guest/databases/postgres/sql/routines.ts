@@ -6,6 +6,8 @@ import { mapString, tokenize, unquoteName } from "./tokens.ts";
 
 const accessesRows =
   /\b((?<!distinct |extract \w+ )from|insert|update|merge|perform|execute|call(?! quorumlog_))\b/;
+/** The rest of a statement that changes only rights or definitions, in which those words mean something else. */
+const definition = /\b(grant|revoke|alter|drop|create (or replace )?(trigger|policy))\b.*/;
 
 /**
  * @param words of a statement.
@@ -42,6 +44,8 @@ function hasSteps(code: readonly string[]): boolean {
   // A tool may define a routine again from the text that the server has stored.
   if (code.includes("quorumlog_runs")) return false;
   const text = code.filter((word) => /^[\w;]+$/.test(word)).join(" ");
-  const steps = text.split(";").filter((statement) => accessesRows.test(statement)).length;
+  const steps = text
+    .split(";")
+    .filter((statement) => accessesRows.test(statement.replace(definition, ""))).length;
   return steps > (code.includes("loop") ? 0 : 1);
 }
