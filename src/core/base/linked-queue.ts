@@ -67,6 +67,10 @@ export class LinkedQueue<Item> {
     return taken;
   }
 
+  *[Symbol.iterator](): Generator<Item> {
+    for (let node = this.head; node !== undefined; node = node.next) yield node.item;
+  }
+
   private insert(item: Item, previous: Node<Item> | undefined, next: Node<Item> | undefined): Node<Item> {
     const node = { item, previous, next, owner: this };
     if (previous === undefined) this.head = node;

@@ -72,6 +72,11 @@ export class Lease {
       );
   }
 
+  /** Whether a renewal is due or in flight. Its timer may come only after further handlers have blocked the event loop. */
+  get needsRenewal(): boolean {
+    return !this.hasEnded && (this.renewal !== undefined || this.terms.clock.monotonic() >= this.startBy);
+  }
+
   /** Afterwards the lease has ended, or `start` succeeds. */
   *confirm(): Task<void> {
     if (this.renewal === undefined && !this.hasEnded) yield* this.renew();

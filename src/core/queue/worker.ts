@@ -1,5 +1,5 @@
 import { LinkedQueue } from "../base/linked-queue.ts";
-import { runSteps, type Task, wait } from "../base/task.ts";
+import { forEachConcurrently, runSteps, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import { deadLetterTopicOf, requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
@@ -61,7 +61,7 @@ const abortTimeMax: Micros = second;
 /** Longer than a failover. */
 const outageWarningDelay: Micros = 3 * second;
 /** How long a stopping worker whose handlers have ended waits for the brokers. */
-const stopTimeMax: Micros = 5 * second;
+export const stopTimeMax: Micros = 5 * second;
 
 /** Takes the jobs of one topic for a consumer group, runs a bounded number at once, and reports their results. */
 export class Worker {
@@ -78,8 +78,8 @@ export class Worker {
   private readonly unconfirmed = new Set<HeldJob>();
   /** Armed while jobs wait for a free handler. */
   private handBackTimer: Timer | undefined;
-  /** Set from the end of a slice to the next turn. */
-  private isYielding = false;
+  /** Armed from the end of a slice until handlers may start again. */
+  private sliceTimer: Timer | undefined;
   /**
    * Jobs that have had several deliveries without a result. One of them may crash its workers, so they run one at a time,
    * each with a longer lease. After a crash, the others then return without it.
@@ -145,6 +145,7 @@ export class Worker {
 
   private end(): void {
     this.state = "ended";
+    this.sliceTimer?.cancel();
     this.stopTimer?.cancel();
     this.leaders.close();
     this.events.ended(this.failure);
@@ -192,7 +193,6 @@ export class Worker {
     this.isAdvanceScheduled = true;
     this.context.clock.soon(() => {
       this.isAdvanceScheduled = false;
-      this.isYielding = false;
       this.advance();
     });
   }
@@ -234,9 +234,9 @@ export class Worker {
 
   private startHandlers(): void {
     const { clock } = this.context;
-    const sliceEnd = clock.monotonic() + sliceTime;
+    const startedAt = clock.monotonic();
     while (this.running.size < this.settings.concurrency) {
-      if (this.state !== "working" || this.isYielding) return;
+      if (this.state !== "working" || this.sliceTimer !== undefined) return;
       this.cancelHandBack();
       const suspect = this.runningSuspect === undefined ? this.suspects.shift() : undefined;
       const held = suspect ?? this.waiting.shift();
@@ -244,14 +244,31 @@ export class Worker {
       if (suspect !== undefined) this.runSuspect(suspect);
       else if (held.lease.start()) this.run(held);
       else this.confirm(held);
-      this.isYielding = clock.monotonic() >= sliceEnd;
-      if (this.isYielding) this.scheduleAdvance();
+      const duration = clock.monotonic() - startedAt;
+      if (duration >= sliceTime) this.endSlice(duration);
     }
     if (this.waiting.size + this.suspects.size > 0)
       this.handBackTimer ??= clock.at(clock.monotonic() + handBackDelay, () => {
         this.handBackTimer = undefined;
         if (this.running.size === this.settings.concurrency) this.handBack();
       });
+  }
+
+  /** A renewal may take several turns, so the next handler waits for those that are due, at most for as long as the slice took. */
+  private endSlice(duration: Micros): void {
+    const { clock } = this.context;
+    const held = [...this.running, ...[...this.waiting, ...this.suspects].map(({ lease }) => lease)];
+    const due = held.filter(({ needsRenewal }) => needsRenewal);
+    const resume = (): void => {
+      if (this.sliceTimer !== timer) return;
+      timer.cancel();
+      this.sliceTimer = undefined;
+      this.scheduleAdvance();
+    };
+    const timer = clock.at(clock.monotonic() + duration, resume);
+    this.sliceTimer = timer;
+    const renewals = forEachConcurrently(due, Math.max(1, due.length), (lease) => lease.confirm());
+    runSteps(renewals, () => clock.soon(resume));
   }
 
   private confirm(held: HeldJob): void {

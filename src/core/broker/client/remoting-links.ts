@@ -81,7 +81,7 @@ export class RemotingLinks {
     const fields = sign?.({ fields: addressed, body }) ?? addressed;
     // Encode immediately: the caller may reuse its buffer.
     const frame = encodeCommand({ code, opaque, isResponse: false, isOneWay: false, fields, body });
-    const key = lane === undefined ? address : `${address} ${lane}`;
+    const key = this.keyOf(address, lane);
     const link = this.current.get(key) ?? this.dial(address, key);
     const fail = (fault: FaultCode, why: string): void => {
       const retry = link.unsent.delete(opaque) ? "later" : "unknown";
@@ -112,6 +112,14 @@ export class RemotingLinks {
     link.unsent.set(opaque, frame);
     flush(link);
     return abandon;
+  }
+
+  /** A renewal cannot wait for a new connection, so it uses the common one until its own is open. */
+  private keyOf(address: string, lane: RemotingRequest["lane"]): string {
+    if (lane === undefined) return address;
+    const key = `${address} ${lane}`;
+    if (lane !== "renewals" || (this.current.get(key) ?? this.dial(address, key)).isOpen) return key;
+    return this.current.get(address)?.isOpen === true ? address : key;
   }
 
   private dial(address: string, key: string): Link {

@@ -6,7 +6,7 @@ import { QueueFault } from "../../../core/queue/fault.ts";
 import type { NewJob, StoredJob } from "../../../core/queue/job-format.ts";
 import type { Lease } from "../../../core/queue/lease.ts";
 import { Producer } from "../../../core/queue/producer.ts";
-import { type JobResult, Worker } from "../../../core/queue/worker.ts";
+import { type JobResult, stopTimeMax, Worker } from "../../../core/queue/worker.ts";
 import type { CreateService, ServiceWorld } from "../../engine/service.ts";
 import { BrokerGroups } from "../broker/brokers.ts";
 import { JobHistory, type TrackedJob } from "./job-history.ts";
@@ -30,9 +30,10 @@ class QueueClients extends BrokerGroups {
   private readonly history: JobHistory;
   /** The highest attempt that a handler has started, by the commit log offset of the stored copy. */
   private readonly attempts = new Map<number, number>();
-  /** These describe the whole run, although the conditions end with the faults. */
+  /** This describes the whole run, although the pauses end with the faults. */
   private readonly hasPauses: boolean;
-  private readonly keepsLeases: boolean;
+  /** A stopping worker waits only so long for the brokers, and slow lookups can take all of that time. */
+  private hasAbandonedPop = false;
   private idPrefixes = 0;
   private workers = 0;
   /** Undefined at the end. */
@@ -42,10 +43,7 @@ class QueueClients extends BrokerGroups {
     super(world, plainBrokers);
     this.world = world;
     this.history = new JobHistory(world, topic, [group]);
-    const { settings } = world.world;
-    this.hasPauses = settings["client.pause"] > 0;
-    // The first renewal opens a connection, so a lookup may outlast a short lease.
-    this.keepsLeases = !this.hasPauses && (world.hasLargePayloads || settings["client.lookupMax"] === 0);
+    this.hasPauses = world.world.settings["client.pause"] > 0;
   }
 
   override get acked(): number {
@@ -130,17 +128,22 @@ class QueueClients extends BrokerGroups {
   private startWorker(leaseMs: number): () => void {
     const process = this.newProcess();
     const settings = { topic, group, concurrency: process.dice.pick([2, 32]), attempts: 100, leaseMs };
-    let pops = 0;
+    let [pops, stoppedAt] = [0, 0];
     this.workers += 1;
     const worker = new Worker(process.context, settings, () => String(++pops), {
       run: (job, lease, done) => this.handle(process, job, lease, done),
-      warn: () => undefined,
+      warn: ({ message }) => process.host.events.emit({ action: "reports", about: [], values: { message } }),
       ended: () => {
         this.workers -= 1;
+        this.hasAbandonedPop ||= this.world.now() - stoppedAt >= stopTimeMax;
         process.context.links.close();
       },
     });
-    return () => process.after(0, () => worker.stop());
+    return () => {
+      stoppedAt = this.world.now();
+      process.host.events.emit({ action: "stops", about: [], values: {} });
+      process.after(0, () => worker.stop());
+    };
   }
 
   private handle(
@@ -168,7 +171,8 @@ class QueueClients extends BrokerGroups {
     };
     readSignal(attempt);
     attempts.set(commitLogOffset, Math.max(attempt, attempts.get(commitLogOffset) ?? 0));
-    if (attempt > 1 && this.keepsLeases) history.fail("queue-progress", job, `is delivered ${attempt} times`);
+    if (attempt > 1 && !this.hasPauses && !this.hasAbandonedPop)
+      history.fail("queue-progress", job, `is delivered ${attempt} times`);
     host.process.conditions?.runHandler();
     process.after(dice.oneIn(8) ? dice.below(2 * second) : 0, () => {
       readSignal(attempt + 1);

@@ -45,7 +45,11 @@ export class QueueProcess {
     const clock: Clock = {
       monotonic: () => host.clock.monotonic(),
       wall: () => host.clock.wall(),
-      soon: (fire) => host.clock.soon(() => this.deliver(fire)),
+      soon: (fire) => {
+        // A busy simulated process would otherwise run a chain of such turns before any input, unlike Node.js.
+        if (host.process.blockedUntil > world.now()) clock.at(clock.monotonic() + 1, fire);
+        else host.clock.soon(() => this.deliver(fire));
+      },
       at: (deadline, fire) => {
         let isCancelled = false;
         const timer = host.clock.at(deadline, () => this.deliver(() => isCancelled || fire()));
