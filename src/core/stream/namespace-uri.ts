@@ -14,7 +14,8 @@ export function parseNamespaceUri(text: string): NamespaceUri {
   const [, servers = "", path = ""] =
     /^distributedlog(?:-[a-z]+)?:\/\/([^/]+)((?:\/[^/\s]+)+)$/.exec(text) ?? [];
   const hosts = servers.split(/[;,]/).map((one) => (/:\d+$/.test(one) ? one : `${one}:${defaultPort}`));
-  if (path === "" || hosts.some((one) => !/^(\[[^\]]+\]|[^:]+):\d{1,5}$/.test(one)))
+  const ports = hosts.map((one) => Number(/^(?:\[[^\]]+\]|[^:]+):(\d{1,5})$/.exec(one)?.[1]));
+  if (path === "" || !ports.every((port) => port <= 65_535))
     throw new LogError(
       "bad-configuration",
       `invalid namespace URI: ${text.slice(0, 200)} (allowed: distributedlog://host:port/path)`,

@@ -183,6 +183,7 @@ describe("stream formats", () => {
       "http://a/x",
       "distributedlog://a:1",
       "distributedlog:///x",
+      "distributedlog://a:1;b:72181/x",
       "distributedlog://a:x/y",
     ])
       expect(() => parseNamespaceUri(wrong), wrong).to.throw("distributedlog://host:port/path");
