@@ -1,4 +1,4 @@
-import { type Task, wait } from "../base/task.ts";
+import { type Call, type Task, wait } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
 import type { ObservedAction } from "../io/events.ts";
 import type { Watch } from "../io/metadata.ts";
@@ -53,6 +53,8 @@ export interface StreamReaderOptions {
   readonly follow: boolean;
   /** With false, such a reader ends after the confirmed records instead, so it never recovers a ledger. */
   readonly recover?: boolean;
+  /** The first record that the caller has appended since it asked for "end". The reader starts there at the latest. */
+  readonly firstOwnAppend?: Call<Dlsn | undefined> | undefined;
 }
 
 /**
@@ -90,6 +92,7 @@ export class StreamReader {
   private readonly resumes: boolean;
   private readonly follow: boolean;
   private readonly mayRecover: boolean;
+  private readonly firstOwnAppend: StreamReaderOptions["firstOwnAppend"];
   /** Without `follow`: the last entry to read of the segment that was in progress at the start. */
   private bound:
     | { readonly ledgerId: bigint; readonly entryId: number; readonly isConfirmed: boolean }
@@ -109,10 +112,11 @@ export class StreamReader {
     ports: StreamPorts,
     stream: string,
     from: ReadFrom,
-    { follow, recover = true }: StreamReaderOptions = { follow: true },
+    { follow, recover = true, firstOwnAppend }: StreamReaderOptions = { follow: true },
   ) {
     this.follow = follow;
     this.mayRecover = recover;
+    this.firstOwnAppend = firstOwnAppend;
     this.ports = ports;
     this.stream = stream;
     this.begin = from;
@@ -445,8 +449,10 @@ export class StreamReader {
     if (from === "start") return;
     if (from === "last" || from === "end") {
       const last = yield* this.lastRecord(all);
+      const own = this.firstOwnAppend && (yield* wait(this.firstOwnAppend));
       if (last === undefined) return;
       this.from = from === "last" ? last : { ...last, slot: last.slot + 1 };
+      if (own !== undefined && compareDlsn(own, this.from) < 0) this.from = own;
     } else if ("dlsn" in from) {
       this.moveTo(from.dlsn);
       this.isPositioned = true;

@@ -36,6 +36,7 @@ import { readAccess } from "../common/cluster-access.ts";
 import { clusterOptionNames } from "../common/cluster-options.ts";
 import { withPromptClose } from "../common/tail-iterator.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
+import { OwnAppends } from "./own-appends.ts";
 import { StreamCluster } from "./stream-cluster.ts";
 import {
   argument,
@@ -79,6 +80,7 @@ interface Tail extends CallLimits {
 export class StreamClient {
   private readonly cluster: StreamCluster;
   private readonly proxies: ProxyClient;
+  private readonly appends: OwnAppends;
   private readonly calls: Calls;
   private readonly timeoutMs: number | undefined;
   private readonly readers = new Set<StreamReader>();
@@ -108,6 +110,7 @@ export class StreamClient {
       { clock, random: new HostRandom() },
       new GrpcProxies(turns, access.tls && contextOf(access.tls)),
     );
+    this.appends = new OwnAppends(this.proxies);
     this.calls = new Calls(
       clock,
       turns,
@@ -206,8 +209,8 @@ export class StreamClient {
       calls: this.calls,
       append: (payload, done, timeout) => {
         this.beginWrite(stream, payload);
-        const id = this.proxies.write(stream, payload, undefined, done, timeout);
-        return id === undefined ? undefined : () => this.proxies.withdraw(stream, id);
+        const id = this.appends.write(stream, payload, undefined, done, timeout);
+        return id === undefined ? undefined : () => this.appends.withdraw(stream, id);
       },
       uncertain: (error, effect) => new StreamFault("outcome-unknown", `${error.message}; ${effect}`, error),
     };
@@ -236,7 +239,7 @@ export class StreamClient {
     this.cluster.turns.enter();
     this.beginWrite(stream, payload);
     return new Promise((resolve, reject) => {
-      this.proxies.write(stream, payload, txid, (error, dlsn) => {
+      this.appends.write(stream, payload, txid, (error, dlsn) => {
         if (error === undefined) resolve(dlsn);
         else reject(error);
       });
@@ -282,7 +285,7 @@ export class StreamClient {
   ): Promise<Dlsn> {
     return this.calls.run<Dlsn>(limits, (done, call) => {
       this.beginWrite(stream, payload);
-      const id = this.proxies.write(
+      const id = this.appends.write(
         stream,
         payload,
         txid,
@@ -291,7 +294,7 @@ export class StreamClient {
       );
       call.waitingFor = () => this.awaitedProxy(stream);
       call.abandon = () =>
-        id === undefined || this.proxies.withdraw(stream, id)
+        id === undefined || this.appends.withdraw(stream, id)
           ? undefined
           : "the record may or may not be in the stream";
     });
@@ -353,11 +356,13 @@ export class StreamClient {
   ): AsyncGenerator<StreamRecord, void, undefined> {
     if (tail instanceof Error) throw tail;
     const { stream, start, follow, recover, copy, signal } = tail;
+    const own = follow && start === "end" ? this.appends.watch(stream) : undefined;
     let reader: StreamReader | undefined;
     let endWait: Done<undefined> | undefined;
     const close = (): void => {
       this.cluster.turns.enter();
       endWait?.(undefined, undefined);
+      own?.close();
       if (reader !== undefined && this.readers.delete(reader)) reader.close();
     };
     const next = (done: Done<readonly LocatedRecord[] | undefined>): void => {
@@ -365,7 +370,7 @@ export class StreamClient {
       const read = (ports: StreamPorts): Promise<readonly LocatedRecord[] | undefined> | undefined => {
         if (left.aborted || this.isClosed || endWait === undefined) return undefined;
         this.cluster.turns.enter();
-        reader ??= new StreamReader(ports, stream, start, { follow, recover });
+        reader ??= new StreamReader(ports, stream, start, { follow, recover, firstOwnAppend: own?.first });
         this.readers.add(reader);
         return promisedTask(reader.next());
       };
