@@ -1,6 +1,6 @@
 import { LogError } from "../base/errors.ts";
 import { LinkedQueue } from "../base/linked-queue.ts";
-import type { Call, Done } from "../base/task.ts";
+import type { Done } from "../base/task.ts";
 import { kibibyte, type Micros, millisecond } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import { DelayWindow, type Ticket } from "../io/delay-window.ts";
@@ -16,8 +16,8 @@ export interface ReadRequest<T> {
   readonly bytes?: number | undefined;
   /** It fails after waiting this long while no request of the client completes. Undefined for no limit. */
   readonly timeout: Micros | undefined;
-  /** Sends it, with a timeout that starts then. */
-  readonly call: Call<T>;
+  /** Sends it. @param timeouts how many times its timeout it may take from then on. */
+  call(done: Done<T>, timeouts: number): void;
   sizeOf?(response: T): number;
 }
 
@@ -45,41 +45,54 @@ export class ReadWindow {
       this.transmit(request, done);
       return () => undefined;
     }
-    const { clock } = this;
-    const { timeout = Number.POSITIVE_INFINITY } = request;
-    let timer: Timer | undefined;
     const position = this.waiting.push(() => {
-      timer?.cancel();
+      stopTimer();
       this.transmit(request, done);
     });
     const withdraw = (error: Error): void => {
-      timer?.cancel();
+      stopTimer();
       if (this.waiting.remove(position)) done(error, undefined as T);
     };
+    const stopTimer = this.afterSilence(request.timeout, withdraw);
+    return withdraw;
+  }
+
+  /** @returns a function that stops the timer. */
+  private afterSilence(timeout: Micros = Number.POSITIVE_INFINITY, fail: (error: Error) => void): () => void {
+    const { clock } = this;
+    let timer: Timer | undefined;
     const check = (): void => {
       if (clock.monotonic() < this.respondedAt + timeout) timer = clock.at(this.respondedAt + timeout, check);
-      else
-        withdraw(new LogError("timeout", `timed out after ${timeout / millisecond} ms waiting for the log`));
+      else fail(new LogError("timeout", `timed out after ${timeout / millisecond} ms waiting for the log`));
     };
     if (Number.isFinite(timeout)) timer = clock.at(clock.monotonic() + timeout, check);
-    return withdraw;
+    return () => timer?.cancel();
   }
 
   private get hasRoom(): boolean {
     return this.inFlight < inFlightMax && this.window.hasRoom;
   }
 
-  private transmit<T>({ bytes, call, sizeOf }: ReadRequest<T>, done: Done<T>): void {
+  private transmit<T>({ bytes, timeout, call, sizeOf }: ReadRequest<T>, done: Done<T>): void {
     const expected = sizeOf === undefined ? 0 : (bytes ?? this.recentBytes);
     const ticket = this.window.sent(smallBytes + expected, this.clock.monotonic());
     this.inFlight += 1;
+    // An estimate may be far too low, and the responses before this one then take longer than its timeout.
+    const timeouts = bytes === undefined ? 1 : this.inFlight;
+    let hasFailed = false;
+    const fail = (error: Error): void => {
+      hasFailed = true;
+      done(error, undefined as T);
+    };
+    const stopTimer = timeouts > 1 ? this.afterSilence(timeout, fail) : undefined;
     call((error, response) => {
+      stopTimer?.();
       this.inFlight -= 1;
       if (error === undefined) this.completed(ticket, sizeOf?.(response));
       else this.window.abandoned(ticket);
       while (this.waiting.first !== undefined && this.hasRoom) this.waiting.shift()?.();
-      done(error, response);
-    });
+      if (!hasFailed) done(error, response);
+    }, timeouts);
   }
 
   private completed(ticket: Ticket, bytes: number | undefined): void {

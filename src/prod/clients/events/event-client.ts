@@ -161,16 +161,16 @@ export class EventClient<Event = unknown> {
   private logWithin({ timeoutMs, signal }: CallLimits, isShared = false): EventLog {
     const { log } = this;
     const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
-    const options = (): CallOptions => {
+    const options = (timeouts = 1): CallOptions => {
       const left = isShared
         ? Math.floor(deadline - performance.now())
-        : (timeoutMs ?? Number.POSITIVE_INFINITY);
+        : timeouts * (timeoutMs ?? Number.POSITIVE_INFINITY);
       if (left > 0) return { timeoutMs: left, signal };
       throw new LogError("timeout", `timed out after ${timeoutMs} ms waiting for the log`);
     };
     const timeout = timeoutMs && Math.ceil(timeoutMs * millisecond);
-    const get = async (index: number): Promise<LogEntry> => {
-      const { term, data } = await log.get(index, options());
+    const get = async (index: number, timeouts: number): Promise<LogEntry> => {
+      const { term, data } = await log.get(index, options(timeouts));
       return { index, term, body: data };
     };
     return {
@@ -183,7 +183,12 @@ export class EventClient<Event = unknown> {
       },
       get: (index, bytes) =>
         this.inWindow(
-          { timeout, bytes, call: this.inTurn(() => get(index)), sizeOf: ({ body }) => body.length },
+          {
+            timeout,
+            bytes,
+            call: (done, timeouts) => this.inTurn(() => get(index, timeouts))(done),
+            sizeOf: ({ body }) => body.length,
+          },
           signal,
         ),
     };

@@ -18,7 +18,7 @@ import { type EventSession, eventLog } from "./event-log.ts";
 const group = groupId("events");
 const timeout = 10 * second;
 const limits = { ...defaultLimits, segmentBytes: 8_192 * kibibyte, reserveBytes: 256 * kibibyte };
-/** Together they take a thin link longer than the timeout. */
+/** Together they take a thin link longer than the timeout. The first is small, so that a reader underestimates them. */
 const largeCommits = 30;
 const largeEventChars = 96 * kibibyte;
 
@@ -71,7 +71,7 @@ export class EventClients implements SimService {
       let pending = count;
       const versions: number[] = [];
       for (let number = 0; number < count; number++) {
-        const events = [String(number).padEnd(isLarge ? largeEventChars : 0)];
+        const events = [String(number).padEnd(isLarge && number > 0 ? largeEventChars : 0)];
         const append = newAppend(stream, events, { id: String(number), expectedVersion: "any", timeMs: 0 });
         runTask(session.writer.append(eventLog(session, 10 * timeout), append), (error, result) => {
           if (error !== undefined && !(error instanceof QuorumlogError)) throw error;

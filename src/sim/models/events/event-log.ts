@@ -45,7 +45,7 @@ export function eventLog(
         {
           timeout,
           bytes,
-          call: (got) => client.get(index, { timeout }, got),
+          call: (got, timeouts) => client.get(index, { timeout: timeouts * timeout }, got),
           sizeOf: ({ body }) => body.length,
         },
         done,
