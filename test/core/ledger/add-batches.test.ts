@@ -157,3 +157,19 @@ describe("the adds on the link to a bookie", () => {
     expect(connections[0].frames.flat()).to.have.lengthOf(20);
   });
 });
+
+describe("the requests on the link to a bookie", () => {
+  it("wait while its name is being resolved, and time out after that", () => {
+    const { clock, link, connections } = createLink();
+    let failures = 0;
+    for (const request of [addOf(0), { type: "bookie-info" }])
+      link.sendRequest(request, second, () => failures++);
+    for (let report = 0; report < 10; report++) {
+      clock.pass(second / 2);
+      connections[0].events.progress();
+    }
+    expect(failures).to.equal(0);
+    clock.pass(2 * second);
+    expect(failures).to.equal(2);
+  });
+});

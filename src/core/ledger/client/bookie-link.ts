@@ -98,6 +98,8 @@ export class BookieLink {
   private readonly window = new DelayWindow();
   /** While no add is in flight, the queued ones fail at this time. */
   private addsDeadline: Micros = 0;
+  /** The timeout of the first queued add. */
+  private addTimeout: Micros = 0;
   private readonly waiting = new NumberMap<PendingRequest>();
   private nextTxnId = 1;
   private sweeper: Timer | undefined;
@@ -133,6 +135,7 @@ export class BookieLink {
     if (request.type === "add" && request.flag === undefined) {
       if (this.adds.size === 0) {
         if (this.canSend && this.window.hasRoom) return this.sendAdd(pending);
+        this.addTimeout = timeout;
         this.addsDeadline = since + timeout;
       }
       this.adds.push(request.ledgerId, pending);
@@ -189,9 +192,14 @@ export class BookieLink {
       if (generation !== this.generation) return;
       if (address === undefined) return this.failAll();
       let greeting: BookieResponse | undefined;
+      let isEstablished = false;
       this.wire = this.ports.network.connect(address, bookieProtocol, {
+        progress: () => {
+          if (generation === this.generation && !isEstablished) this.resolving();
+        },
         opened: () => {
           if (generation !== this.generation) return;
+          isEstablished = true;
           this.heardAt = this.ports.clock.monotonic();
           const txnId = BigInt(this.nextTxnId++);
           const requested = bookieIdentity | addBatches;
@@ -215,6 +223,13 @@ export class BookieLink {
         },
       });
     });
+  }
+
+  /** The bookie's name is still being resolved, which does not count against the bookie. */
+  private resolving(): void {
+    const now = this.ports.clock.monotonic();
+    for (const pending of this.unsent) pending.since = now;
+    this.addsDeadline = Math.max(this.addsDeadline, now + this.addTimeout);
   }
 
   private verify(address: string, response: BookieResponse): void {
