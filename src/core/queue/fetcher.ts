@@ -43,7 +43,9 @@ const withdrawalInterval: Micros = 200 * millisecond;
 /** The pops in flight to a broker group that has a backlog. */
 const popsPerGroupMax = 8;
 /** The bounds on the limit of a pop's response. A larger job is delivered alone. */
-const popBytes = { min: 256 * kibibyte, max: 8 * mebibyte };
+const popBytes = { min: 256 * kibibyte, firstMax: 2 * mebibyte, max: 8 * mebibyte };
+/** The first limit is what a link of 1 Mbit/s carries in a third of a lease. */
+const firstBytesPerLeaseMs = 40;
 /** For how long only a group to which a job was handed back is asked. */
 const headStart: Micros = 100 * millisecond;
 
@@ -62,7 +64,7 @@ export class Fetcher {
   /** The broker groups whose last pop returned all that it had asked for. */
   private readonly backlogged = new Set<string>();
   /** Follows what the link carries in a small part of a lease, because a job's lease runs while it is in transit. */
-  private bytesMax = popBytes.min;
+  private bytesMax: number;
   /** The groups to which jobs were handed back, oldest first. Otherwise the quickest group would starve them. */
   private readonly owed = new Set<string>();
   /** Armed during the head start of such a group. */
@@ -76,6 +78,7 @@ export class Fetcher {
    */
   constructor(terms: LeaseTerms, deliveriesMax: number, newPopId: () => string, events: FetchEvents) {
     this.terms = terms;
+    this.bytesMax = Math.max(popBytes.min, Math.min(popBytes.firstMax, firstBytesPerLeaseMs * terms.leaseMs));
     this.deliveriesMax = deliveriesMax;
     this.newPopId = newPopId;
     this.events = events;
@@ -179,7 +182,7 @@ export class Fetcher {
   private measure(bytes: number, time: Micros): boolean {
     const isSlow =
       bytes >= popBytes.min / 4 && time > Math.min(second, (this.terms.leaseMs * millisecond) / 8);
-    if (isSlow) this.bytesMax = Math.max(popBytes.min, this.bytesMax / 2);
+    if (isSlow) this.bytesMax = Math.max(popBytes.min, Math.floor(this.bytesMax / 2));
     else if (bytes >= this.bytesMax / 2) this.bytesMax = Math.min(popBytes.max, 2 * this.bytesMax);
     return isSlow;
   }
