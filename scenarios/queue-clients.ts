@@ -5,7 +5,7 @@ import { clientScenario } from "./support/service-scenario.ts";
 
 export const queueClients: Scenario = clientScenario({
   name: "queue-clients",
-  summary: "queue clients have thin links, pause, and block their event loops",
+  summary: "queue clients pause and block, and have thin links",
   roles: { broker: 1, names: 1 },
   rolesMin: { broker: 1 },
   createService,

@@ -172,4 +172,18 @@ describe("the requests on the link to a bookie", () => {
     clock.pass(2 * second);
     expect(failures).to.equal(2);
   });
+
+  it("wait while a large response is arriving, and time out after that", () => {
+    const { clock, link, connections } = createLink();
+    let failures = 0;
+    link.sendRequest({ type: "bookie-info" }, second, () => failures++);
+    connections[0].greet(1);
+    for (let report = 0; report < 10; report++) {
+      clock.pass(second / 2);
+      connections[0].events.progress();
+    }
+    expect(failures).to.equal(0);
+    clock.pass(2 * second);
+    expect(failures).to.equal(1);
+  });
 });

@@ -107,6 +107,8 @@ export class BookieLink {
   private isIdle = false;
   /** When a connection was last established, or a response arrived. */
   private heardAt: Micros = Number.NEGATIVE_INFINITY;
+  /** When a part of a response last arrived. */
+  private receivingAt: Micros = Number.NEGATIVE_INFINITY;
   /** When a writer's add was last answered. */
   private addAnsweredAt: Micros = Number.NEGATIVE_INFINITY;
   /** The earliest request that has been answered since the last sweep, apart from long polls. */
@@ -195,7 +197,9 @@ export class BookieLink {
       let isEstablished = false;
       this.wire = this.ports.network.connect(address, bookieProtocol, {
         progress: () => {
-          if (generation === this.generation && !isEstablished) this.resolving();
+          if (generation !== this.generation) return;
+          if (isEstablished) this.receivingAt = this.ports.clock.monotonic();
+          else this.resolving();
         },
         opened: () => {
           if (generation !== this.generation) return;
@@ -394,8 +398,11 @@ export class BookieLink {
   private sweep(now: Micros): void {
     const { earliestAnswered, heardAt } = this;
     this.earliestAnswered = Number.POSITIVE_INFINITY;
+    // One large response has been arriving for a while, and all others are behind it.
+    const isReceiving = this.receivingAt > heardAt + sweepInterval;
     const expired: PendingRequest[] = [];
     for (const pending of this.waiting.values()) {
+      if (isReceiving) pending.since = Math.max(pending.since, this.receivingAt);
       if (pending.txnId > earliestAnswered) pending.since = Math.max(pending.since, heardAt);
       if (isExpired(pending, now) && this.waiting.delete(pending.txnId)) expired.push(pending);
     }
