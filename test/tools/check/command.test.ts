@@ -150,7 +150,7 @@ describe("the commands check and hunt, in a small project @slow", function () {
 
   /** A program whose trace hash is a function of the seed, and in which the checker `safe` finds the mutant. */
   const simulator = (hash: string) => ({
-    "scripts/build.mjs": `${imports} fs.cpSync("src/sim/run.ts", "dist/cli/quorumlog.js");`,
+    "scripts/build.mjs": `${imports} for (const to of ["cli/quorumlog", "tools/mutants/main"]) fs.cpSync("src/sim/run.ts", "dist/" + to + ".js");`,
     "src/sim/run.ts": `const seed = process.argv[process.argv.indexOf("--seed") + 1];
       const mutants = [{ name: "bug", found: true, checker: \`safe\`, cpuSeconds: 7 }];
       console.log(JSON.stringify({ scenarios: [{ name: "a" }], verdict: "pass", traceHash: ${hash}, mutants }));`,

@@ -7,7 +7,7 @@ import { dialProxy } from "#prod/clients/streams/grpc-proxy-link";
 import { decodeResults, encodeWrites, streamsService } from "#prod/clients/streams/proxy-messages";
 import { Turns } from "#prod/platform/process/turn";
 import { serverOptions } from "#prod/runtime/grpc/grpc-options";
-import { serveWrites, type WriteCall } from "#prod/servers/write-proxy/proxy-calls";
+import { serveWrites, streamsMethods, type WriteCall } from "#prod/servers/write-proxy/proxy-calls";
 import { StreamRig, smallSegments } from "../../../core/stream/stream-rig.ts";
 import { mutations, protoField, protoFields } from "../../../support/field-mutations.ts";
 import { rawCall } from "../../../support/raw-grpc.ts";
@@ -46,9 +46,11 @@ describe("the gRPC service of a write proxy, on simulated bookies", function () 
     });
     simulation = setInterval(() => rig.pass(20_000), 1);
     server = new Server(serverOptions);
-    server.addService(streamsService, {
-      Write: (call: WriteCall) => serveWrites(call, proxy, { turns, report, count: () => undefined }),
-    });
+    const serve = (call: WriteCall) => serveWrites(call, proxy, { turns, report, count: () => undefined });
+    server.addService(
+      streamsService,
+      streamsMethods(() => undefined, serve),
+    );
     const port = await new Promise((resolve, reject) => {
       server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>
         error ? reject(error) : resolve(bound),
