@@ -91,6 +91,8 @@ describe("e2e: quorumlog dev and the client commands", function () {
 
   it("reports a paused node, and lets no other node stop meanwhile", async () => {
     const { pid } = ready.services[1];
+    // A paused leader would make the log unavailable until the next election.
+    expect((await run("log transfer --to n2")).code).to.equal(0);
     process.kill(pid, "SIGSTOP");
     try {
       const peers = `--peers ${ready.environment.QUORUMLOG_PEERS}`;

@@ -9,7 +9,7 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
   { command: /^npm (ci|test|run test:simulate)\b/, reason: ".ci/run runs it; running it here would recurse" },
   {
     command:
-      /^npm run soak -- (backup|gaps|failover|broker-backlog|broker-kills|restart|retention|members|(broker-|cluster-)?upgrade --from [\w.]+|backpressure|disk-full|overload)$/,
+      /^npm run soak -- (backup|gaps|failover|broker-backlog|broker-kills|restart|retention|members|cluster-upgrade --only \w+|backpressure|disk-full|overload)$/,
     reason: "it kills, suspends and overloads its own servers, and takes 30 s even in its short form",
   },
   {

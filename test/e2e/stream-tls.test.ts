@@ -9,8 +9,10 @@ import { StreamClient } from "quorumlog";
 import { Processes } from "#harness/servers/processes";
 import { type DlogLocal, startDlogLocal } from "#harness/servers/stream-cluster";
 import { dialProxy } from "#prod/clients/streams/grpc-proxy-link";
+import { streamsService } from "#prod/clients/streams/proxy-messages";
 import { Turns } from "#prod/platform/process/turn";
 import { contextOf } from "#prod/platform/tls/tls-context";
+import { streamsMethods } from "#prod/servers/write-proxy/proxy-calls";
 import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { quorumlog } from "./support/run.ts";
@@ -118,6 +120,13 @@ describe("e2e: write proxies with TLS", function () {
   it("accepts a proxy's certificate only for an IP address that it names", async () => {
     const secure = contextOf({ ca: fs.readFileSync(file("ca"), "utf8") });
     const server = new Server();
+    server.addService(
+      streamsService,
+      streamsMethods(
+        () => undefined,
+        () => undefined,
+      ),
+    );
     const pair = { cert_chain: fs.readFileSync(file("n0")), private_key: fs.readFileSync(file("n0-key")) };
     const dial = async (host: string): Promise<string> => {
       const address = `${host}:${await freePort()}`;

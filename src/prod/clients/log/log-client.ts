@@ -210,10 +210,10 @@ export class LogClient {
   /** @throws LogError index-out-of-range, internal-entry, timeout, ... */
   async get(index: number, given: GetOptions = {}): Promise<LogEntry> {
     checkedSignal(given, ["linearizable", "outcomes"]);
-    const { outcomes = false, ...options } = given;
+    const { outcomes = false, linearizable, ...options } = given;
     const read = {
       timeout: this.micros(options),
-      linearizable: checkedSwitch(options.linearizable ?? true, "linearizable"),
+      linearizable: checkedSwitch(linearizable ?? true, "linearizable"),
       outcomes: checkedSwitch(outcomes, "outcomes"),
     };
     const entry = await this.call<WireEntry>(options, (done, started) =>
