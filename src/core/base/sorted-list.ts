@@ -84,6 +84,16 @@ export class SortedList<T> {
     return chunk?.[lowerBound(chunk, isBefore)];
   }
 
+  /** The item that has this many before it. */
+  at(index: number): T | undefined {
+    let left = index;
+    for (const chunk of this.chunks) {
+      if (left < chunk.length) return chunk[left];
+      left -= chunk.length;
+    }
+    return undefined;
+  }
+
   /** The number of items before a position. */
   count(isBefore: (item: T) => boolean): number {
     const end = this.chunkAt(isBefore);

@@ -201,8 +201,9 @@ export class Broker {
     this.producers = new ProducerActivity(clock);
     state.arrived = (topic, queue) => {
       this.pulls.arrived(topic, queue);
-      this.pops.arrived(topic);
+      this.pops.wake({ topic });
     };
+    state.popsAffected = (scope) => this.pops.wake(scope);
     state.topicDeleted = (topic) => this.pulls.deleted(topic);
   }
 
@@ -232,6 +233,7 @@ export class Broker {
       this.roleTimer?.cancel();
       this.roleTimer = clock.at(clock.monotonic() + roleCheckInterval, checkRole);
       this.forwarder.checkContact();
+      this.pops.checkClock();
       this.checkRole();
     };
     const checkDisk = (): void => {

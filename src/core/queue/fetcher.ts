@@ -38,7 +38,7 @@ interface Pop {
 
 /** How long a pop waits at the broker. */
 export const pollTime: Micros = 15 * second;
-/** A broker misses the withdrawal of a pop that it is serving at that moment. */
+/** A broker of the previous release misses the withdrawal of a pop that it is serving at that moment. */
 const withdrawalInterval: Micros = 200 * millisecond;
 /** The pops in flight to a broker group that has a backlog. */
 const popsPerGroupMax = 8;

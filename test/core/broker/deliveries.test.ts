@@ -50,7 +50,7 @@ describe("deliveries of messages", () => {
               const saved = JSON.parse(JSON.stringify(deliveries.save()));
               deliveries = new Deliveries();
               deliveries.load(saved);
-              deliveries.restored(false);
+              deliveries.restored(1);
             } else if (one !== undefined) {
               const name = nameOf(one);
               const counts = !acknowledged.has(name) && held.get(name)?.attempt === one.attempt;

@@ -2,7 +2,7 @@ import type { WireConnection } from "../../io/wire.ts";
 import { ClientAdmin } from "../admin/client-admin.ts";
 import type { MessageQueries } from "../admin/message-queries.ts";
 import type { BrokerContext } from "../context.ts";
-import { isGroupName, permissions, requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
+import { isGroupName, requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { groupName, receiptFields } from "../protocol/request-rules.ts";
@@ -11,6 +11,7 @@ import { isBroadcasting } from "./clients.ts";
 import { noGroup } from "./consumer-groups.ts";
 import { ConsumerOffsets } from "./consumer-offsets.ts";
 import { OffsetResets } from "./offset-resets.ts";
+import { pauseOf } from "./read-pause.ts";
 import { StalePositions } from "./stale-positions.ts";
 
 /** Retry topics that one heartbeat creates. The next heartbeat creates more. */
@@ -106,6 +107,8 @@ export class ConsumerGroups {
         // As in RocketMQ, a group without retry queues discards the messages that it fails to process.
         return isRetry && groups.setting(group, "retryQueueNums") === 0 && respond({});
       case requests.popMessage:
+        // `Pops` takes nothing for a paused group, so such a pop waits until the group is resumed.
+        if (fields["awaitResume"] === "true" && !groups.setting(group, "consumeEnable")) return false;
         return respond(this.readRefusal(connection, fields));
       default: {
         if (respond(this.readRefusal(connection, fields))) return true;
@@ -130,18 +133,14 @@ export class ConsumerGroups {
 
   private readRefusal(connection: WireConnection, fields: Fields): RemotingResponse | undefined {
     const { topic = "", consumerGroup: group = "" } = fields;
-    const { state, groups, clients } = this.context;
-    const { permission = permissions.read } = state.topics.get(topic) ?? {};
+    const { groups, clients } = this.context;
     // The field distinguishes these refusals, which an operator will lift, from missing access rights.
     const forbid = (why: string): RemotingResponse => ({
       ...refuse(responseCodes.forbidden, why),
       fields: { paused: "true" },
     });
-    if ((this.context.operation.permission & permissions.read) === 0)
-      return forbid("brokerPermission does not let this broker deliver messages");
-    if ((permission & permissions.read) === 0)
-      return forbid(`topic ${topic} is not readable: its perm is ${permission}`);
-    if (!groups.setting(group, "consumeEnable")) return forbid(`the group ${group} has consumeEnable=false`);
+    const pause = pauseOf(this.context, { group, topic });
+    if (pause !== undefined) return forbid(pause);
     if (!groups.setting(group, "consumeBroadcastEnable") && isBroadcasting(clients.on(connection), group))
       return forbid(`the group ${group} has consumeBroadcastEnable=false`);
     return undefined;

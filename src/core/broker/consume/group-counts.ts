@@ -72,13 +72,13 @@ export function groupCountsOf(state: BrokerState, query: CountsQuery): GroupCoun
     // The open deliveries in the retry topic count for their origins.
     const isRetries = topic === retryTopicOf(group);
     if (isRetries && waiting === 0) continue;
-    const { open, inFlight } = isRetries
-      ? { open: 0, inFlight: 0 }
+    const { open, inFlight, staged } = isRetries
+      ? { open: 0, inFlight: 0, staged: 0 }
       : deliveries.countOpen({ group, topic }, query.nowMs);
     counts.push({
       group,
       topic,
-      waiting,
+      waiting: waiting + staged,
       inFlight,
       retrying: open - inFlight + scheduledRetries.count(group, topic),
       dead: countDead(state, group),

@@ -22,10 +22,6 @@ export class PopSurplus {
     return all.slice(0, countMax);
   }
 
-  has(group: string, topic: string): boolean {
-    return this.deliveries.has(`${group}@${topic}`);
-  }
-
   clear(): void {
     this.deliveries.clear();
   }

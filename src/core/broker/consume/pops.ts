@@ -1,6 +1,5 @@
 import type { Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
-import type { Timer } from "../../io/clock.ts";
 import type { WireConnection } from "../../io/wire.ts";
 import { needsToRead } from "../access/needs.ts";
 import { type BrokerContext, noTopic, notLeader, tooManyTopics } from "../context.ts";
@@ -11,7 +10,7 @@ import { deadLetterTopicOf, requests, responseCodes, retryTopicOf } from "../pro
 import { decodeMessage, encodeMessage, joinMessages, type OutgoingMessage } from "../protocol/message.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply } from "../protocol/remoting-server.ts";
-import type { Receipt } from "../state/deliveries.ts";
+import type { Receipt, Subscription } from "../state/deliveries.ts";
 import {
   acknowledgementsEntry,
   type ReceiptChange,
@@ -20,15 +19,18 @@ import {
   takenOf,
 } from "../state/entries.ts";
 import type { Delivery } from "../state/open-deliveries.ts";
+import { isRetryTopic } from "../state/origins.ts";
 import { retains } from "../state/queues.ts";
-import { countAccepted, type Take } from "../state/takes.ts";
+import type { Take } from "../state/takes.ts";
 import { respondAfter } from "../steps.ts";
 import { everything, type Filter, filterOf, matches } from "./filter.ts";
-import { hasUntakenMessages, planTake } from "./pop-planner.ts";
+import { type PopPlan, type PopSearch, planTake } from "./pop-planner.ts";
 import { PopSizes, popMessagesMax } from "./pop-sizes.ts";
 import { PopSurplus } from "./pop-surplus.ts";
+import { pauseOf } from "./read-pause.ts";
 import { receiptFor, receiptOf, receiptText } from "./receipts.ts";
 import type { RetryExchange } from "./retry-exchange.ts";
+import { WaitingPops } from "./waiting-pops.ts";
 
 interface PendingPop {
   readonly connection: WireConnection;
@@ -43,12 +45,10 @@ interface PendingPop {
   readonly retriesMax: number | undefined;
   readonly until: Micros;
   readonly reply: Reply;
-  /** Its last take skipped messages and delivered none. It waits for the next poll, so that skips share entries. */
-  hasSkipped?: boolean;
   /** By which its client can withdraw it. */
   readonly id: string | undefined;
-  /** A position of the state at which its group had no message to take and none in flight. */
-  idlePosition: number | undefined;
+  /** Set once it is withdrawn, or its connection has closed. A take that is in flight still delivers. */
+  isEnded: boolean;
 }
 
 /** What the leader remembers about a group's takes of a topic. */
@@ -61,6 +61,8 @@ interface Turns {
   expected: number;
   /** Whether the last take went mostly to retries. The next one prefers new messages, so that retries starve none. */
   hasRetried: boolean;
+  /** Whether a take that passes many blocked messages is in flight. Another would only repeat them. */
+  isPassing?: boolean;
   /** Whether the empty take that gives the group its progress is in flight. */
   isRegistering?: boolean;
 }
@@ -68,8 +70,10 @@ interface Turns {
 const plannedMax = 1_024;
 const subscriptionsMax = 65_536;
 const waitMax: Micros = 60_000 * millisecond;
-/** How often waiting pops are retried, because a message's invisible time may have expired. */
-const pollInterval: Micros = 100 * millisecond;
+/** The blocked messages that one take records. Applying it takes a few milliseconds. */
+const blockedMax = 1_024;
+/** The least time that a pop waits, and the pause before work that has failed or found nothing is repeated. */
+const restTime: Micros = 100 * millisecond;
 const noMessage = { code: responseCodes.pullNotFound, remark: "no message is available" };
 
 /** Delivers messages to pop consumers, which acknowledge each message. */
@@ -77,23 +81,21 @@ export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
   private readonly retries: RetryExchange;
-  /** By topic. No set is empty. */
-  private readonly waiting = new Map<string, Set<PendingPop>>();
-  /** A pop that was being served when its connection closed must not wait again. */
-  private readonly closedConnections = new WeakSet<WireConnection>();
+  private readonly waiting: WaitingPops<PendingPop>;
+  /** The pops that have no response yet, whether they wait or are being served. */
+  private readonly byConnection = new WeakMap<WireConnection, Set<PendingPop>>();
   private readonly sizes = new PopSizes();
   private readonly surplus = new PopSurplus();
   private readonly turns = new Map<string, Turns>();
-  /** Counts the events that may make a message available. */
-  private changes = 0;
-  private pollTimer: Timer | undefined;
+  /** By topic, the plans that are reading the index. An event cannot wake their pops, so it marks them. */
+  private readonly planning = new Map<string, Set<{ isOutdated: boolean }>>();
   private isOpen = false;
 
   constructor(context: BrokerContext, sends: Sends, retries: RetryExchange) {
     this.context = context;
     this.sends = sends;
     this.retries = retries;
-    retries.adopted = (topic, group) => this.arrived(topic, group);
+    this.waiting = new WaitingPops(context.clock, (pending) => this.serve(pending));
   }
 
   private get now(): number {
@@ -122,12 +124,11 @@ export class Pops {
     const invisibleMs = Number(invisibleTime);
     if (code !== requests.popMessage) {
       const receipt = receiptOf(fields, this.context.state);
-      if (code === requests.ackMessage) return this.settleOrExtend(topic, receipt, reply);
+      if (code === requests.ackMessage) return this.settleOrExtend(receipt, reply);
       if (unstarted === "true" && invisibleMs === 0) this.takeBack(topic, receipt);
       const hasFailed = retry === "true";
       const parking = parkedFor === undefined ? undefined : { client: parkedFor, attemptId };
       return this.settleOrExtend(
-        topic,
         {
           ...receipt,
           until: this.now + invisibleMs,
@@ -141,6 +142,8 @@ export class Pops {
     const filter = filterOf(exp, expType);
     if (!("tags" in filter)) return reply(filter);
     if (!this.context.state.admitsTopic(retryTopicOf(group))) return reply(tooManyTopics);
+    const siblings = this.byConnection.getOrInsertComputed(connection, () => new Set());
+    const pollMs = Number(longPollTime) || 0;
     const pending: PendingPop = {
       connection,
       group,
@@ -151,54 +154,60 @@ export class Pops {
       filter,
       // As for remoting clients, a negative number selects the default.
       retriesMax: Number(maxReconsumeTimes) >= 0 ? Number(maxReconsumeTimes) : undefined,
-      until: this.context.clock.monotonic() + Math.min(waitMax, (Number(longPollTime) || 0) * millisecond),
-      reply,
+      until: this.context.clock.monotonic() + Math.max(restTime, Math.min(waitMax, pollMs * millisecond)),
+      reply: Object.assign((response: RemotingResponse) => {
+        siblings.delete(pending);
+        reply(response);
+      }, reply),
       id: popId,
-      idlePosition: undefined,
+      isEnded: false,
     };
-    this.serve(pending, () => this.wait(pending));
+    siblings.add(pending);
+    this.serve(pending);
   }
 
   /** A consumer returns a message that it has not begun to process, so the next one gets it under the same attempt. */
   private takeBack(popped: string, receipt: Receipt): void {
     const delivery = this.context.state.deliveries.find(receipt);
-    if (this.isOpen && delivery?.attempt === receipt.attempt && delivery.until > this.now)
-      this.surplus.add(receipt.group, popped, [delivery]);
+    if (delivery?.attempt === receipt.attempt && delivery.until > this.now)
+      this.addSurplus({ group: receipt.group, topic: popped }, [delivery]);
+  }
+
+  private addSurplus(subscription: Subscription, surplus: readonly Delivery[]): void {
+    if (!this.isOpen || surplus.length === 0) return;
+    this.surplus.add(subscription.group, subscription.topic, surplus);
+    this.wake(subscription);
   }
 
   /** The response's field `stale` lists the receipts that have acknowledged nothing. */
   acknowledgeAll(fields: Fields, reply: Reply): void {
     const { state, log } = this.context;
-    const { consumerGroup, topic = "", receipts = "" } = fields;
+    const { receipts = "" } = fields;
     const texts = receipts.split(" ");
     const entry = acknowledgementsEntry(texts.map((extraInfo) => receiptOf({ ...fields, extraInfo }, state)));
     log.append([entry], (refusal, [applied]) => {
       const outcome = applied?.outcome;
       if (outcome === undefined) return reply(refusal ?? outcomeUnknown("its result is no longer known"));
-      this.arrived(topic, consumerGroup);
       reply({ fields: { stale: texts.filter((_, at) => outcome[at] !== 1).join(" ") } });
     });
   }
 
-  /** Ends a waiting pop without a message. It misses one that is being served, so the client repeats it. */
+  /** Ends a pop without a message, unless a take for it is in flight and delivers some. */
   private withdraw(connection: WireConnection, topic: string, id: string | undefined, reply: Reply): void {
-    for (const pending of this.waiting.get(topic) ?? [])
-      if (pending.id === id && pending.connection === connection && this.forget(pending))
-        pending.reply(noMessage);
+    for (const pending of this.byConnection.get(connection) ?? [])
+      if (pending.id === id && pending.topic === topic) this.end(pending);
     reply({});
   }
 
-  /** @param popped the topic whose pops deliver the message. */
-  private settleOrExtend(
-    popped: string,
-    receipt: ReceiptChange,
-    reply: (answer: RemotingResponse) => void,
-  ): void {
+  private end(pending: PendingPop): void {
+    pending.isEnded = true;
+    if (this.waiting.delete(pending)) pending.reply(noMessage);
+  }
+
+  private settleOrExtend(receipt: ReceiptChange, reply: (answer: RemotingResponse) => void): void {
     const entry = receiptEntry(receipt);
     this.context.log.append([entry], (refusal, [applied]) => {
       const counted = applied?.outcome?.[0] === 1;
-      // The next message of its message group can now be delivered.
-      if (counted) this.arrived(popped, receipt.group);
       const stale = {
         code: responseCodes.staleReceipt,
         remark: "the receipt is stale: the message was redelivered or already acknowledged",
@@ -209,9 +218,8 @@ export class Pops {
     });
   }
 
-  /** @param unavailable is called if no message is available. */
-  private serve(pending: PendingPop, unavailable: () => void): void {
-    respondAfter(pending.reply, this.take(pending, unavailable));
+  private serve(pending: PendingPop): void {
+    respondAfter(pending.reply, this.take(pending));
   }
 
   private turnsOf({ group, topic }: PendingPop): Turns {
@@ -222,49 +230,79 @@ export class Pops {
     return turns;
   }
 
-  private *take(pending: PendingPop, unavailable: () => void): Task<RemotingResponse | undefined> {
-    const { state } = this.context;
+  /** Every path on which a message may be left wakes another pop, because an event wakes only one. */
+  private *take(pending: PendingPop): Task<RemotingResponse | undefined> {
+    const { context } = this;
+    const { state, clock } = context;
     const { group, topic, filter } = pending;
     const turns = this.turnsOf(pending);
-    this.retries.adopt(pending);
-    // A new message, a reset, or the expiry of a waiting message can each make a message available.
-    const countChanges = (): number =>
-      state
-        .queuesOf(topic)
-        .reduce((sum, { first }) => sum + first, this.changes + state.deliveries.resetCount);
-    for (;;) {
-      const changes = countChanges();
-      const count = Math.min(plannedMax, Math.min(pending.countMax, popMessagesMax) + turns.claimed);
-      const scans = yield* planTake(this.context, {
-        group,
-        topic,
-        filter,
-        count,
-        firstQueue: turns.firstQueue,
-      });
-      if (!this.isOpen) return notLeader;
+    const mayTake = (): boolean => this.isOpen && !pending.isEnded && pauseOf(context, pending) === undefined;
+    if (mayTake()) this.retries.adopt(pending);
+    while (mayTake()) {
+      const wanted = Math.min(pending.countMax, popMessagesMax);
+      const count = Math.min(plannedMax, wanted + turns.claimed);
+      // A take that goes to retries or to ready messages would leave a long scan unused.
+      const isEager =
+        !turns.isPassing && (turns.hasRetried || state.deliveries.countExpired(pending, this.now) < wanted);
+      const search = { group, topic, filter, count, firstQueue: turns.firstQueue };
+      const plan = yield* this.plan({ ...search, blockedMax: isEager ? blockedMax : count });
+      if (!mayTake()) break;
       const countMax = Math.min(pending.countMax, this.sizes.countMax(group, topic));
       // Serve the surplus first, because a take would count another attempt for these messages.
       const surplus = this.surplus.claim(group, topic, countMax);
-      if (surplus.length > 0) return void this.serveSurplus(pending, surplus);
+      if (surplus.length > 0) {
+        this.wake(pending);
+        return void this.serveSurplus(pending, surplus);
+      }
       const lapsed = Math.min(count, state.deliveries.countExpired(pending, this.now));
-      const found = countAccepted(scans) + lapsed;
+      const found = plan.found + lapsed;
       // In a backlog that is deeper than a plan, the takes in flight cannot be compared with what is available.
       const unclaimed = found >= plannedMax ? countMax : found - turns.expected;
-      // A take that only skips messages is needed too, but one at a time is enough.
-      if (unclaimed > 0 || (scans.length > 0 && turns.claimed === 0)) {
+      // A take that only passes messages is needed too, but one at a time is enough. A steady flow of those must not
+      // keep a pop beyond its time.
+      const passes = plan.scans.length > 0 && turns.claimed === 0;
+      if (unclaimed > 0 || (passes && (plan.isPartial || clock.monotonic() < pending.until))) {
         const prefersNew = turns.hasRetried && lapsed > 0;
         turns.hasRetried = !prefersNew && 2 * lapsed > countMax;
-        const plan = { countMax, scans, ...(prefersNew && { prefersNew }) };
-        return void this.propose(pending, plan, Math.min(countMax, unclaimed));
+        if (unclaimed >= countMax) this.wake(pending);
+        const take = { countMax, ...(prefersNew && { prefersNew }) };
+        return void this.propose(
+          pending,
+          take,
+          { ...plan, isPassing: plan.blocked > count },
+          Math.min(countMax, unclaimed),
+        );
       }
-      // A take that began meanwhile has claimed all that this plan looked for. There may be more.
-      if (found >= count) return void this.wait(pending);
       // A change while the index was being read has woken no pop.
-      if (changes !== countChanges()) continue;
+      if (found < count && plan.isOutdated) continue;
       this.register(pending, turns);
-      return void unavailable();
+      // With `count`, a take that began meanwhile has claimed all that this plan looked for. There may be more.
+      this.wait(pending, found < count && !plan.isPartial);
+      if (found >= count || passes) this.wake(pending);
+      return void this.setAlarm(pending, plan);
     }
+    this.wait(pending, true);
+    if (pending.isEnded) this.wake(pending);
+    return undefined;
+  }
+
+  private *plan(search: PopSearch): Task<PopPlan & { readonly isOutdated: boolean }> {
+    const mark = { isOutdated: false };
+    const marks = this.planning.getOrInsertComputed(search.topic, () => new Set()).add(mark);
+    try {
+      return { ...(yield* planTake(this.context, search)), ...mark };
+    } finally {
+      marks.delete(mark);
+      if (marks.size === 0) this.planning.delete(search.topic);
+    }
+  }
+
+  /** No entry announces that a deadline has passed, or that the index or the retry topic can be read again. */
+  private setAlarm(subscription: Subscription, { hasGap }: PopPlan): void {
+    const { now } = this;
+    const isBehind = hasGap || this.retries.unadopted(subscription).length > 0;
+    const deadline = this.context.state.deliveries.nextDeadline(subscription, now);
+    this.waiting.wakeAt(subscription, isBehind ? Math.min(deadline, now + restTime / millisecond) : deadline);
   }
 
   /** Retention waits only for groups that have progress, so a first pop that finds nothing proposes an empty take. */
@@ -282,7 +320,8 @@ export class Pops {
 
   private propose(
     pending: PendingPop,
-    { countMax, scans = [], prefersNew }: Pick<Take, "countMax" | "scans" | "prefersNew">,
+    { countMax, prefersNew }: Pick<Take, "countMax" | "prefersNew">,
+    { scans, blocked, isPassing }: PopPlan & { readonly isPassing: boolean },
     expected: number,
   ): void {
     const { log } = this.context;
@@ -292,6 +331,7 @@ export class Pops {
     if (scans[0] !== undefined && !turns.hasRetried) turns.firstQueue = scans[0].queue + 1;
     turns.claimed += countMax;
     turns.expected += expected;
+    if (isPassing) turns.isPassing = true;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
     const take = {
       group,
@@ -309,19 +349,23 @@ export class Pops {
       reply.guard((refusal, [applied]) => {
         turns.claimed -= countMax;
         turns.expected -= expected;
+        if (isPassing) turns.isPassing = false;
         // Other pops may have left messages to this take that it has not delivered.
-        this.arrived(topic, group);
+        this.wake(pending);
         if (refusal !== undefined) return reply(refusal);
         if (applied?.outcome === undefined)
           return reply(outcomeUnknown("the result of the pop is no longer known"));
-        this.read(pending, takenOf(applied.outcome));
+        const taken = takenOf(applied.outcome);
+        // After a take that has only skipped messages, the next skips share an entry.
+        if (taken.length === 0 && blocked === 0 && filter !== everything) this.rest(pending);
+        else this.read(pending, taken);
       }),
     );
   }
 
   /** Extends the receipts of an earlier take for this consumer, and delivers those that are still valid. */
   private serveSurplus(pending: PendingPop, surplus: readonly Delivery[]): void {
-    const { group, topic, reply } = pending;
+    const { reply } = pending;
     const until = this.now + pending.invisibleMs;
     this.context.log.append(
       surplus.map((delivery) => receiptEntry({ ...receiptFor(pending, delivery), until })),
@@ -331,14 +375,15 @@ export class Pops {
             pending,
             surplus.filter((_, at) => applied[at]?.outcome?.[0] === 1),
           );
-        if (this.isOpen) this.surplus.add(group, topic, surplus);
+        this.addSurplus(pending, surplus);
         reply(refusal);
       }),
     );
   }
 
   private read(pending: PendingPop, taken: readonly Delivery[]): void {
-    respondAfter(pending.reply, this.deliver(pending, taken));
+    if (taken.length === 0) this.serve(pending);
+    else respondAfter(pending.reply, this.deliver(pending, taken));
   }
 
   /** @returns undefined for a message that has left its queue, or is not indexed now. */
@@ -364,12 +409,11 @@ export class Pops {
     const responseBytesMax = Math.min(state.capacity.responseBytesMax, pending.bytesMax);
     const receipts = taken.map((delivery) => receiptFor(pending, delivery));
     const texts = receipts.map((receipt) => receiptText(state, topic, receipt));
-    if (taken.length > 0)
-      this.context.events?.emit({
-        action: taken.some(({ attempt }) => attempt > 1) ? "redelivers messages of" : "takes messages for",
-        about: [aboutSubscription(group, topic)],
-        values: { receipts: texts.join(" "), invisibleMs: pending.invisibleMs },
-      });
+    this.context.events?.emit({
+      action: taken.some(({ attempt }) => attempt > 1) ? "redelivers messages of" : "takes messages for",
+      about: [aboutSubscription(group, topic)],
+      values: { receipts: texts.join(" "), invisibleMs: pending.invisibleMs },
+    });
     const shown = receipts.map(({ topic, queue, offset }) =>
       state.clientOffsets.toClient({ topic, id: queue }, offset),
     );
@@ -380,9 +424,9 @@ export class Pops {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
       // Make the messages that did not fit available to the next pop immediately, even under a new leader.
       const surplus = taken.slice(messages.length);
-      if (this.isOpen) this.surplus.add(group, topic, surplus);
+      this.addSurplus(pending, surplus);
       for (const receipt of receipts.slice(messages.length))
-        this.settleOrExtend(topic, { ...receipt, until: this.now }, () => undefined);
+        this.settleOrExtend({ ...receipt, until: this.now }, () => undefined);
       const delivered: (OutgoingMessage & { readonly receipt: string })[] = [];
       let denied: RemotingResponse | undefined;
       for (const [at, receipt] of receipts.entries()) {
@@ -406,9 +450,8 @@ export class Pops {
           });
       }
       if (delivered.length === 0 && denied !== undefined) return pending.reply(denied);
-      // Another consumer got there first, or nothing matched the filter.
-      pending.hasSkipped = pending.filter !== everything;
-      if (delivered.length === 0) return this.wait(pending);
+      if (delivered.length === 0)
+        return messages.includes(undefined) ? this.rest(pending) : this.serve(pending);
       const body = joinMessages(delivered);
       this.context.statistics.got(topic, group, delivered.length, body.length);
       pending.reply({ fields: { receipts: delivered.map(({ receipt }) => receipt).join(" ") }, body });
@@ -427,97 +470,58 @@ export class Pops {
   ): boolean {
     if (!matches(filter, message)) {
       // The message is either settled or redelivered, so the response does not matter.
-      this.settleOrExtend(topic, receipt, () => undefined);
+      this.settleOrExtend(receipt, () => undefined);
       return false;
     }
     if (receipt.attempt <= (retriesMax ?? this.context.groups.setting(group, "retryMaxTimes")) + 1)
       return true;
     // Its copy would be delivered to this group again, and copied in turn.
     if (topic === deadLetterTopicOf(group)) return true;
-    // A pop that took only dead letters is waiting, and their message groups can continue.
-    const wake = ({ code }: RemotingResponse): void =>
-      void (code === undefined && this.arrived(topic, group));
     // A message that cannot become a dead letter is still delivered, or it would block its message group
     // forever.
     return (
-      this.sends.sendToDeadLetter({ ...decodeMessage(message), commitLogOffset }, receipt, wake) !== undefined
+      this.sends.sendToDeadLetter(
+        { ...decodeMessage(message), commitLogOffset },
+        receipt,
+        () => undefined,
+      ) !== undefined
     );
   }
 
-  private wait(pending: PendingPop): void {
-    if (!this.isOpen) return pending.reply(notLeader);
-    if (this.closedConnections.has(pending.connection)) return;
-    this.waiting.set(pending.topic, (this.waiting.get(pending.topic) ?? new Set<PendingPop>()).add(pending));
-    this.schedulePoll();
-  }
-
-  /** @returns false if it was not waiting. */
-  private forget(pending: PendingPop): boolean {
-    const pops = this.waiting.get(pending.topic);
-    if (pops?.delete(pending) !== true) return false;
-    if (pops.size === 0) this.waiting.delete(pending.topic);
-    return true;
-  }
-
-  private waitingPops(isWanted: (pending: PendingPop) => boolean = () => true): PendingPop[] {
-    const found: PendingPop[] = [];
-    for (const pops of this.waiting.values())
-      for (const pending of pops) if (isWanted(pending)) found.push(pending);
-    return found;
-  }
-
-  private schedulePoll(): void {
-    this.pollTimer ??= this.context.clock.at(this.context.clock.monotonic() + pollInterval, () => {
-      this.pollTimer = undefined;
-      this.poll();
-    });
-  }
-
-  private poll(): void {
+  /** @param isCertain whether no message is available. Otherwise the pop outlasts its time. */
+  private wait(pending: PendingPop, isCertain: boolean): void {
     const now = this.context.clock.monotonic();
-    for (const pending of this.waitingPops((one) => now >= one.until || !this.isIdle(one))) {
-      // A take that was refused at once has woken it already.
-      if (!this.forget(pending)) continue;
-      pending.hasSkipped = false;
-      this.serve(pending, () => {
-        if (now < pending.until) this.wait(pending);
-        else pending.reply(noMessage);
-      });
-    }
-    if (this.waiting.size > 0) this.schedulePoll();
+    if (!this.isOpen) pending.reply(notLeader);
+    else if (pending.isEnded || (isCertain && now >= pending.until)) pending.reply(noMessage);
+    else this.waiting.add(pending, now < pending.until ? pending.until : now + restTime);
   }
 
-  /** Whether a take would certainly find nothing. That is far cheaper to establish than to plan one. */
-  private isIdle(pending: PendingPop): boolean {
-    const { state } = this.context;
-    const { group, topic } = pending;
-    if (pending.idlePosition === state.position) return true;
-    if (pending.hasSkipped === true || hasUntakenMessages(state, pending)) return false;
-    if (this.retries.unadopted(pending).length > 0) return false;
-    if (state.deliveries.countOpen(pending, this.now).open > 0)
-      return !this.surplus.has(group, topic) && state.deliveries.countExpired(pending, this.now) === 0;
-    pending.idlePosition = state.position;
-    return true;
+  /** Serves a pop again after a moment, in which no event wakes it. */
+  private rest(pending: PendingPop): void {
+    const { clock } = this.context;
+    clock.at(clock.monotonic() + restTime, () => this.serve(pending));
   }
 
-  /** Wakes one waiting pop of each consumer group, or of only one group. */
-  arrived(topic: string, only?: string): void {
-    this.changes += 1;
-    const pops = this.waiting.get(topic);
-    if (pops === undefined) return;
-    const groups = new Set<string>();
-    for (const pending of pops) {
-      if (groups.has(pending.group) || pending.hasSkipped === true) continue;
-      if (only !== undefined && pending.group !== only) continue;
-      groups.add(pending.group);
-      this.forget(pending);
-      this.context.clock.soon(() => this.serve(pending, () => this.wait(pending)));
-    }
+  /** Call when pops may find a message. A scope without a group or a topic covers all. */
+  wake(scope: Partial<Subscription>): void {
+    this.waiting.wake(scope);
+    if (this.planning.size === 0) return;
+    const { topic } = scope;
+    const isBroad = topic === undefined || isRetryTopic(topic);
+    for (const marks of isBroad ? this.planning.values() : [this.planning.get(topic) ?? []])
+      for (const mark of marks) mark.isOutdated = true;
+  }
+
+  /** As `WaitingPops.checkClock`. */
+  checkClock(): void {
+    this.waiting.checkClock();
   }
 
   gone(connection: WireConnection): void {
-    this.closedConnections.add(connection);
-    for (const pending of this.waitingPops((one) => one.connection === connection)) this.forget(pending);
+    for (const pending of this.byConnection.get(connection) ?? []) {
+      pending.isEnded = true;
+      this.waiting.delete(pending);
+    }
   }
 
   open(): void {
@@ -528,9 +532,6 @@ export class Pops {
   close(): void {
     this.isOpen = false;
     this.surplus.clear();
-    this.pollTimer?.cancel();
-    this.pollTimer = undefined;
-    for (const { reply } of this.waitingPops()) reply(notLeader);
-    this.waiting.clear();
+    for (const { reply } of this.waiting.clear()) reply(notLeader);
   }
 }

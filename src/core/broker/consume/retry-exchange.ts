@@ -10,6 +10,7 @@ import { adoptionEntry } from "../state/entries.ts";
 import type { Delivery } from "../state/open-deliveries.ts";
 import { originsOf } from "../state/origins.ts";
 import type { Queue } from "../state/queues.ts";
+import type { Adoption } from "../state/takes.ts";
 import { nextOffset } from "../state/unfinished.ts";
 import { receiptFor } from "./receipts.ts";
 
@@ -23,8 +24,6 @@ const attemptMax = 100_000_000;
  * theirs in the group's retry topic, and pop consumers as open deliveries.
  */
 export class RetryExchange {
-  /** Called when pops of a topic may find an adopted message. */
-  adopted: (topic: string, group: string) => void = () => undefined;
   private readonly context: BrokerContext;
   private readonly sends: Sends;
   /** The groups for which a step is running. */
@@ -71,24 +70,18 @@ export class RetryExchange {
     const offset = nextOffset(state, { group, topic }, queue);
     const entries = yield* orElse(index.entries(queue, offset, batchMax), []);
     const locations = entries.map(({ location }) => location);
-    const retries: [number, string?][] = [];
+    const retries: Adoption["retries"][number][] = [];
     for (const message of yield* log.messages(locations, releaseBytesMax)) {
       if (message === undefined) break;
       const attempt = Math.min(attemptMax, decodeMessage(message).reconsumed);
       const [origin = ""] = originsOf(topic, message);
-      retries.push(topicNameRule.test(origin) ? [attempt, origin] : [attempt]);
+      const order = entries[retries.length]?.order ?? 0;
+      retries.push(topicNameRule.test(origin) ? [attempt, origin, order] : [attempt]);
     }
     const commitLogOffset = entries[0]?.commitLogOffset;
     if (commitLogOffset === undefined || retries.length === 0) return;
     const openMax = consumerSettings.unacknowledgedMax;
-    if (
-      !(yield* log.commit([
-        adoptionEntry({ group, queue: queue.id, offset, commitLogOffset, openMax, retries }),
-      ]))
-    )
-      return;
-    for (const origin of new Set(retries.map(([, origin]) => origin)))
-      if (origin !== undefined) this.adopted(origin, group);
+    yield* log.commit([adoptionEntry({ group, queue: queue.id, offset, commitLogOffset, openMax, retries })]);
   }
 
   /**

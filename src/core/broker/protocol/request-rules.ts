@@ -173,6 +173,7 @@ const brokerRequests: RequestRules = new Map([
         // A pop that can be withdrawn waits for `longPollTime` instead.
         popId: optional(name),
         longPollTime: long,
+        awaitResume: optional(name),
         maxReconsumeTimes: int,
         exp: expression,
         expType: optional(name),

@@ -138,7 +138,10 @@ export class OwedMessages {
     }
   }
 
-  /** Under a limit, a message that is visible again gets one more retention period, like a released one. */
+  /**
+   * Under a limit, a message that is visible again gets one more retention period, like a released one. One that
+   * has only waited for its key expires with its queue.
+   */
   private *popped(message: Omit<Receipt, "attempt">): Task<readonly Owed[]> {
     const { state, clock } = this.context;
     const { group, topic, offset } = message;
@@ -156,6 +159,7 @@ export class OwedMessages {
     const id = entry?.commitLogOffset ?? copy?.id;
     this.isQueueDone = id === undefined ? retains(queue, offset) && !mayBeOld : id >= this.before;
     if (id === undefined || id >= this.before) return [];
+    if (delivery.stage !== undefined && !this.keepsUnfinished && !staysQueued) return [];
     const carried = { kind: "popped", id, group, offset, ...(hasLapsed && { lapsedAt: until }) } as const;
     // Even if the queue has a recent copy, the expiry of later messages may drop it from there.
     return entry === undefined

@@ -21,7 +21,7 @@ import {
   type ScheduleProgress,
   type Sweep,
 } from "./delayed-messages.ts";
-import { Deliveries, type Receipt } from "./deliveries.ts";
+import { Deliveries, type Receipt, type Subscription } from "./deliveries.ts";
 import {
   type Carried,
   type ConsumerOffset,
@@ -143,6 +143,8 @@ export class BrokerState implements Application {
   private isInitialized = false;
   /** Called for each message once it is readable. */
   arrived: (topic: string, queue: number) => void = () => undefined;
+  /** Called for any other change that may let pops find a message. A scope without a group or topic covers all. */
+  popsAffected: (scope: Partial<Subscription>) => void = () => undefined;
   /** Called with the due time of each message that is added to the schedule. */
   scheduled: (due: number) => void = () => undefined;
   /** Called for each lease that a proxy has parked. */
@@ -160,6 +162,7 @@ export class BrokerState implements Application {
     this.capacity = capacity;
     this.deliveries = new Deliveries(capacity, this.tables);
     this.deliveries.onExpired = ({ group, topic }, count) => this.countExpired(group, topic, count);
+    this.deliveries.onChange = (subscription) => this.popsAffected(subscription);
     this.groups = new GroupState(this.tables, capacity.groupsMax);
     this.formatOne = new MemoryQueues(capacity);
     this.firstCommitLogOffset = firstCommitLogOffset;
@@ -220,6 +223,7 @@ export class BrokerState implements Application {
       const isRewind = offset < (this.consumed(group, topic, queue) ?? 0);
       this.offsets.set(offsetKey(group, topic, queue), offset);
       this.readers.add(group, topic, queue + 1);
+      this.popsAffected({ group, topic });
       if (
         this.format === 1 ||
         this.deliveries.of(group, topic) === undefined ||
@@ -256,7 +260,7 @@ export class BrokerState implements Application {
       case kinds.offsets:
         return void this.storeOffsets(fromJson<OffsetCommit[]>(content));
       case kinds.groups:
-        return void this.groups.update(fromJson<GroupUpdate>(content));
+        return void this.updateGroups(fromJson<GroupUpdate>(content));
       case kinds.deleteGroup:
         return void this.deleteGroup(fromJson<GroupDeletion>(content));
       case kinds.reset:
@@ -322,8 +326,14 @@ export class BrokerState implements Application {
     }
   }
 
+  private updateGroups(update: GroupUpdate): void {
+    this.groups.update(update);
+    for (const { name } of update.groups) this.popsAffected({ group: name });
+  }
+
   private deleteGroup({ name, cleansOffsets }: GroupDeletion): void {
     this.groups.settings.delete(name);
+    this.popsAffected({ group: name });
     if (cleansOffsets) for (const topic of this.readers.topicsOf(name).keys()) this.forgetReader(name, topic);
     if (cleansOffsets) this.groups.dropResets(({ group }) => group === name);
   }
@@ -374,6 +384,7 @@ export class BrokerState implements Application {
     for (const group of keepsUnfinished ? [] : waitersOf(this, topic, isSystemTopic))
       this.countExpired(group, topic, countUndelivered(this, group, queue, first));
     this.queues.trim(start);
+    this.popsAffected({ topic });
   }
 
   private countExpired(group: string, topic: string, count: number): void {
@@ -402,7 +413,8 @@ export class BrokerState implements Application {
   /** Two leaders may each have proposed a format, so it is never lowered. */
   private upgradeTo(version: 4 | 5): void {
     if (this.version < version) this.version = version;
-    this.deliveries.upgrade();
+    this.deliveries.upgrade(version);
+    this.popsAffected({});
     this.upgrade();
   }
 
@@ -462,6 +474,7 @@ export class BrokerState implements Application {
 
   private setTopic(topic: Topic): void {
     this.putTopic(topic);
+    this.popsAffected({ topic: topic.name });
     this.topicsChanged();
   }
 
@@ -636,7 +649,7 @@ export class BrokerState implements Application {
       } = this.tables.restore<SnapshotHead>(chunks));
       this.formatOne = undefined;
     }
-    this.deliveries.restored(this.format >= 4);
+    this.deliveries.restored(this.format);
     this.topicNameBytes = 0;
     for (const name of this.topics.keys()) this.topicNameBytes += name.length;
     this.readers.clear();

@@ -1,6 +1,7 @@
 import { retryTopicOf } from "../protocol/codes.ts";
 import { DeliveryPages } from "./delivery-pages.ts";
 import { checkDeliveries, checkTaken } from "./invariants.ts";
+import { KeyLocks } from "./key-locks.ts";
 import {
   byDeadline,
   type Deadlines,
@@ -28,6 +29,10 @@ export interface Receipt extends Subscription, Place {
 export const holderOf = ({ group, topic }: Subscription, { origin }: Pick<Delivery, "origin">): string =>
   origin === undefined ? topic : retryTopicOf(group);
 
+/** The pops that deliver a message. @param holder names the topic that holds it. */
+const poppedOf = (holder: Subscription, { origin }: Pick<Delivery, "origin">): Subscription =>
+  origin === undefined ? holder : { group: holder.group, topic: origin };
+
 /** One consumer group's progress on one topic. */
 interface Progress {
   /** For each queue, the first offset that has not been delivered yet. Every open delivery is before it. */
@@ -36,6 +41,8 @@ interface Progress {
   readonly listed: Map<string, Delivery>;
   /** Indexes `listed`, or the pages. A snapshot does not read it. */
   readonly open: OpenDeliveries;
+  /** From format 5: the time of the latest take. A message that becomes ready takes its turn as of then. */
+  takenAt: number | undefined;
 }
 
 export type ProgressView = { readonly next: readonly number[]; readonly open: OpenDeliveries };
@@ -44,6 +51,7 @@ interface SavedProgress {
   readonly next: number[];
   readonly open: readonly Delivery[];
   readonly parkings?: SavedParkings;
+  readonly takenAt?: number | undefined;
 }
 type Saved = readonly (readonly [string, SavedProgress])[];
 
@@ -63,17 +71,24 @@ type FirstOf = (queue: number, topic: string) => number;
 const keyOf = ({ queue, offset }: Place): string => `${queue}:${offset}`;
 export const subscriptionKey = ({ group, topic }: Subscription): string => `${group}@${topic}`;
 
-function saveProgress({ next, listed }: Progress): SavedProgress {
+function saveProgress({ next, listed, takenAt }: Progress): SavedProgress {
   const open = [...listed.values()];
   const parkings = parkingsOf(open);
-  return { next: [...next], open: withoutParkings(open), ...(parkings && { parkings }) };
+  return {
+    next: [...next],
+    open: withoutParkings(open),
+    ...(parkings && { parkings }),
+    ...(takenAt !== undefined && { takenAt }),
+  };
 }
-const loadProgress = ({ next, open, parkings }: SavedProgress): Progress => ({
+const loadProgress = ({ next, open, parkings, takenAt }: SavedProgress): Progress => ({
   next,
+  takenAt,
   listed: new Map(withParkings(open, parkings).map((delivery) => [keyOf(delivery), delivery])),
   open: new OpenDeliveries(),
 });
-const copyOf = ({ next, listed, open }: Progress): Progress => ({
+const copyOf = ({ next, listed, open, takenAt }: Progress): Progress => ({
+  takenAt,
   next: [...next],
   listed: new Map(listed),
   open,
@@ -82,8 +97,10 @@ const copyOf = ({ next, listed, open }: Progress): Progress => ({
 /** @param expired the commit log offset before which copies have expired. */
 export const hasCopy = ({ copy }: Delivery, expired: number): boolean => (copy?.at ?? -1) >= expired;
 
+const isVisibleAt = ({ stage, until }: Delivery, now: number): boolean => stage === "ready" || until <= now;
+
 /** What remains of a delivery when its deadline changes. */
-const withoutLease = ({ hasFailed: _, parking: __, ...kept }: Delivery): Delivery => kept;
+const withoutLease = ({ hasFailed: _, parking: __, stage: ___, ...kept }: Delivery): Delivery => kept;
 
 function setNext({ next }: Progress, queue: number, offset: number): void {
   while (next.length < queue) next.push(0);
@@ -95,8 +112,8 @@ function setNext({ next }: Progress, queue: number, offset: number): void {
  * from the log.
  */
 export class Deliveries {
-  /** Lets the leader notice a reset during a read. It is not part of the replicated state. */
-  resetCount = 0;
+  /** Called for each change of a group's progress, before the change is complete. */
+  onChange: (subscription: Subscription) => void = () => undefined;
   /** Called with the number of open deliveries that are closed because their messages have expired. */
   onExpired: (subscription: Subscription, count: number) => void = () => undefined;
   /**
@@ -111,6 +128,8 @@ export class Deliveries {
   private readonly pages: DeliveryPages;
   /** Whether the group has format 4. */
   private isPaged = false;
+  /** Undefined before format 5. By group and popped topic, every open delivery that has a key. No entry is empty. */
+  private keyLocks: Map<string, KeyLocks> | undefined;
   private readonly limits: TakeLimits;
 
   constructor(limits: TakeLimits = { inFlightMax, skippedMax }, tables: StateTables = new StateTables()) {
@@ -119,9 +138,14 @@ export class Deliveries {
     this.pages = new DeliveryPages(tables);
   }
 
-  /** Switches to format 4. */
-  upgrade(): void {
+  /** Whether a take passes the messages that are blocked behind their keys. */
+  get hasKeyLocks(): boolean {
+    return this.keyLocks !== undefined;
+  }
+
+  upgrade(format: 4 | 5): void {
     this.isPaged = true;
+    if (format === 5 && !this.hasKeyLocks) this.indexKeys();
     for (const [key, { listed }] of this.groups) {
       this.groups.beforeEdit(key, copyOf);
       for (const delivery of listed.values()) this.pages.put(key, delivery);
@@ -130,16 +154,52 @@ export class Deliveries {
   }
 
   /** Call once the tables have been restored. */
-  restored(isPaged: boolean): void {
-    this.isPaged = isPaged;
+  restored(format: number): void {
+    this.isPaged = format >= 4;
+    this.keyLocks = undefined;
     const byGroup = new Map(Array.from(this.groups, ([key, { listed }]) => [key, [...listed.values()]]));
     for (const [key, page] of this.pages.entries()) byGroup.get(key)?.push(...page);
     for (const [key, deliveries] of byGroup) this.groups.get(key)?.open.fill(deliveries);
+    if (format >= 5) this.indexKeys();
+  }
+
+  private indexKeys(): void {
+    this.keyLocks = new Map();
+    for (const holder of this.subscriptions())
+      for (const delivery of this.of(holder.group, holder.topic)?.open.values() ?? [])
+        this.locksFor(holder, delivery)?.add(delivery);
+  }
+
+  /** Undefined for a message without a key, and before format 5. */
+  private locksFor(holder: Subscription, delivery: Delivery): KeyLocks | undefined {
+    if (delivery.order === undefined) return undefined;
+    const key = subscriptionKey(poppedOf(holder, delivery));
+    return this.keyLocks?.getOrInsertComputed(key, () => new KeyLocks());
+  }
+
+  /** Passes the keys of closed deliveries on to their next messages. */
+  private unlock(holder: Subscription, closed: readonly Delivery[]): void {
+    const { keyLocks } = this;
+    if (keyLocks === undefined) return;
+    // All go first, because the next message of a key may be among them.
+    for (const delivery of closed) this.locksFor(holder, delivery)?.delete(delivery);
+    for (const delivery of closed) {
+      if (delivery.order === undefined) continue;
+      const popped = poppedOf(holder, delivery);
+      const key = subscriptionKey(popped);
+      const locks = keyLocks.get(key);
+      if (locks?.isEmpty) keyLocks.delete(key);
+      const next = locks?.successor(delivery.order);
+      if (next === undefined) continue;
+      const ready = { ...next, stage: "ready", until: this.groups.get(key)?.takenAt ?? 0 } as const;
+      this.put({ group: holder.group, topic: holderOf(popped, next) }, ready, next);
+    }
   }
 
   /** A group's progress, for a change in place. */
   private edit(subscription: Subscription): Progress {
     const key = subscriptionKey(subscription);
+    this.onChange(subscription);
     this.groups.beforeEdit(key, copyOf);
     const known = this.groups.get(key);
     if (known !== undefined) return known;
@@ -153,6 +213,9 @@ export class Deliveries {
     const { listed, open } = this.edit(subscription);
     if (replaced === undefined) open.add(delivery);
     else open.replace(replaced, delivery);
+    const locks = this.locksFor(subscription, delivery);
+    if (replaced !== undefined) locks?.delete(replaced);
+    locks?.add(delivery);
     if (this.isPaged) this.pages.put(subscriptionKey(subscription), delivery);
     else listed.set(keyOf(delivery), delivery);
   }
@@ -162,6 +225,7 @@ export class Deliveries {
     open.delete(delivery);
     if (this.isPaged) this.pages.delete(subscriptionKey(subscription), [delivery]);
     else listed.delete(keyOf(delivery));
+    if (delivery.order !== undefined) this.unlock(subscription, [delivery]);
   }
 
   /** Closes a queue's deliveries from an offset on, and before `end`. */
@@ -175,6 +239,7 @@ export class Deliveries {
     open.deleteRange(closed);
     if (this.isPaged) this.pages.delete(subscriptionKey(start), closed);
     else for (const delivery of closed) listed.delete(keyOf(delivery));
+    this.unlock(start, closed);
   }
 
   /**
@@ -224,7 +289,7 @@ export class Deliveries {
     return all.filter((deadlines) => deadlines !== undefined);
   }
 
-  /** The next `countMax` of the deliveries that are visible again. Before format 4, all of them. */
+  /** The next `countMax` of the deliveries that are ready, or visible again. Before format 4, all of them. */
   private lapsed(take: Take): readonly Delivery[] {
     const { countMax } = take;
     if (!this.isPaged)
@@ -232,10 +297,14 @@ export class Deliveries {
         ? []
         : [...this.edit(take).listed.values()].filter(({ until }) => until <= take.now);
     const found: Delivery[] = [];
-    for (const list of this.deadlinesOf(take).flatMap(({ leased, failed }) => [leased, failed])) {
+    for (const list of this.deadlinesOf(take).flatMap(({ leased, failed, ready }) => [
+      leased,
+      failed,
+      ready,
+    ])) {
       const end = found.length + countMax;
       for (const delivery of list.from())
-        if (delivery.until > take.now || found.push(delivery) === end) break;
+        if (!isVisibleAt(delivery, take.now) || found.push(delivery) === end) break;
     }
     const isRetry = ({ origin }: Delivery): number => Number(origin !== undefined);
     return found.sort((a, b) => byDeadline(a, b) || isRetry(a) - isRetry(b)).slice(0, countMax);
@@ -246,7 +315,9 @@ export class Deliveries {
    * @param expired the commit log offset before which copies have expired.
    */
   take(take: Take, windows: readonly Window[], firstOf: FirstOf, expired = 0): readonly Delivery[] {
-    const { open } = this.edit(take);
+    const progress = this.edit(take);
+    const { open } = progress;
+    if (this.hasKeyLocks) progress.takenAt = take.now;
     const taken: Delivery[] = [];
     if (!take.prefersNew) this.takeAgain(take, taken, firstOf, expired);
     this.takeNew(take, taken, windows, firstOf);
@@ -287,20 +358,27 @@ export class Deliveries {
     const { topic, countMax, now, invisibleMs, openMax = this.limits.inFlightMax } = take;
     const progress = this.edit(take);
     const until = now + invisibleMs;
+    // Blocked messages have a limit of their own, so that the backlog of one key stops only its queue.
+    let deliverable = openMax - (progress.open.size - progress.open.blockedCount);
     let skips = 0;
     for (const { queue, from, end, orderAt } of windows) {
       let offset = Math.max(progress.next[queue] ?? 0, firstOf(queue, topic));
       // An earlier take has delivered fewer messages than the leader expected.
       if (offset < from) continue;
       for (; offset < end && taken.length < countMax; offset++) {
-        if (progress.open.size >= openMax || skips >= this.limits.skippedMax) break;
+        if (deliverable <= 0 || skips >= this.limits.skippedMax) break;
         const order = orderAt(offset);
         if (order === undefined) {
           skips += 1;
           continue;
         }
         // The next message of a group waits until the one before it is acknowledged.
-        if (order !== 0 && progress.open.isHeld(queue, order)) break;
+        if (order !== 0 && this.isHeld(take, queue, order)) {
+          if (!this.hasKeyLocks || progress.open.size >= openMax) break;
+          this.put(take, { queue, offset, attempt: 0, until: 0, order, stage: "blocked" });
+          continue;
+        }
+        deliverable -= 1;
         const first = { queue, offset, attempt: 1, until, ...(order === 0 ? {} : { order }) };
         this.put(take, first);
         taken.push(first);
@@ -309,42 +387,74 @@ export class Deliveries {
     }
   }
 
-  /** The adopted messages are visible at once. @param first the oldest offset of their queue. */
+  /** The adopted messages are visible at once, unless their keys are held. @param first the oldest offset of their queue. */
   adopt({ group, queue, offset: from, retries, openMax }: Adoption, first: number): void {
     const subscription = { group, topic: retryTopicOf(group) };
     const progress = this.edit(subscription);
     let offset = Math.max(progress.next[queue] ?? 0, first);
     // The group has been reset since the leader looked.
     if (offset < from) return;
-    for (const [attempt, origin] of retries.slice(offset - from)) {
+    for (const [attempt, origin, order = 0] of retries.slice(offset - from)) {
       if (progress.open.size >= openMax) break;
-      this.put(subscription, { queue, offset: offset++, attempt, until: 0, ...(origin && { origin }) });
+      const adopted = { queue, offset: offset++, attempt, until: 0, ...(origin && { origin }) };
+      const hasKey = this.hasKeyLocks && order !== 0;
+      const isBlocked = hasKey && this.isHeld(poppedOf(subscription, adopted), queue, order);
+      this.put(subscription, {
+        ...adopted,
+        ...(hasKey && { order }),
+        ...(isBlocked && { stage: "blocked" }),
+      });
     }
     setNext(progress, queue, offset);
   }
 
-  /** Counts the messages that are visible again to pops of a topic. */
+  /** Counts the messages that are ready for pops of a topic, or visible to them again. */
   countExpired(subscription: Subscription, now: number): number {
     const isExpired = ({ until }: Delivery): boolean => until <= now;
     let count = 0;
-    for (const { leased, failed } of this.deadlinesOf(subscription))
-      count += leased.count(isExpired) + failed.count(isExpired);
+    for (const { leased, failed, ready } of this.deadlinesOf(subscription))
+      count += leased.count(isExpired) + failed.count(isExpired) + ready.size;
     return count;
   }
 
-  /** Counts the unacknowledged messages of a topic, and those of them that a consumer still has. */
-  countOpen(subscription: Subscription, now: number): { readonly open: number; readonly inFlight: number } {
-    let [open, inFlight] = [0, 0];
-    for (const { leased, failed } of this.deadlinesOf(subscription)) {
-      open += leased.size + failed.size;
-      inFlight += leased.size - leased.count(({ until }) => until <= now);
-    }
-    return { open, inFlight };
+  /** The next time at which a message becomes visible again to pops of a topic; infinite if none will. */
+  nextDeadline(subscription: Subscription, now: number): number {
+    let next = Number.POSITIVE_INFINITY;
+    for (const { leased, failed } of this.deadlinesOf(subscription))
+      for (const list of [leased, failed])
+        next = Math.min(next, list.first(({ until }) => until <= now)?.until ?? next);
+    return next;
   }
 
-  /** Whether a message group of a queue has an open delivery. */
-  isHeld({ group, topic, queue }: Pick<Receipt, "group" | "topic" | "queue">, order: number): boolean {
-    return this.of(group, topic)?.open.isHeld(queue, order) === true;
+  /**
+   * Counts the messages of a topic that are delivered and not acknowledged, those of them that a consumer still has,
+   * and those that are blocked or ready.
+   */
+  countOpen(
+    subscription: Subscription,
+    now: number,
+  ): { readonly open: number; readonly inFlight: number; readonly staged: number } {
+    let [open, inFlight, staged] = [0, 0, 0];
+    for (const { leased, failed, blocked, ready } of this.deadlinesOf(subscription)) {
+      open += leased.size + failed.size;
+      inFlight += leased.size - leased.count(({ until }) => until <= now);
+      staged += blocked.size + ready.size;
+    }
+    return { open, inFlight, staged };
+  }
+
+  /** Whether a message group has an open delivery. Before format 5, only one in the same queue counts. */
+  isHeld(popped: Subscription, queue: number, order: number): boolean {
+    const key = subscriptionKey(popped);
+    const { keyLocks } = this;
+    return (
+      (keyLocks ? keyLocks.get(key)?.isHeld(order) : this.groups.get(key)?.open.isHeld(queue, order)) === true
+    );
+  }
+
+  /** As `KeyLocks.longest`. */
+  longestKey(popped: Subscription): ReturnType<KeyLocks["longest"]> {
+    return this.keyLocks?.get(subscriptionKey(popped))?.longest();
   }
 
   /** @returns false for a stale receipt. */
@@ -358,7 +468,7 @@ export class Deliveries {
   /** Changes the deadline until which the message is invisible. @returns as `acknowledge`. */
   extend(receipt: Receipt, until: number, hasFailed = false, parking?: Parking): boolean {
     const delivery = this.find(receipt);
-    if (delivery?.attempt !== receipt.attempt) return false;
+    if (delivery?.attempt !== receipt.attempt || delivery.stage !== undefined) return false;
     const lease = { until, ...(hasFailed && { hasFailed }), ...(parking && { parking }) };
     this.put(receipt, { ...withoutLease(delivery), ...lease }, delivery);
     return true;
@@ -388,7 +498,6 @@ export class Deliveries {
   /** Continues a queue at another offset. The receipts of its open deliveries from `first` on become stale. */
   reset(position: Omit<Receipt, "attempt">, first = 0): void {
     if (!this.groups.has(subscriptionKey(position))) return;
-    this.resetCount += 1;
     this.closeRange({ ...position, offset: first }, Number.POSITIVE_INFINITY);
     setNext(this.edit(position), position.queue, Math.max(first, position.offset));
   }
@@ -400,7 +509,6 @@ export class Deliveries {
   advance(position: Omit<Receipt, "attempt">, first: number): void {
     const { queue, offset } = position;
     const progress = this.edit(position);
-    this.resetCount += 1;
     this.closeRange({ ...position, offset: first }, offset);
     setNext(progress, queue, Math.max(offset, progress.next[queue] ?? 0));
   }
@@ -416,7 +524,7 @@ export class Deliveries {
         for (const delivery of open.from(queue, 0)) {
           if (delivery.offset >= first) break;
           // A consumer may still acknowledge a message that it has received.
-          const isVisible = delivery.until === (delivery.copy?.lapsedAt ?? 0);
+          const isVisible = delivery.stage !== undefined || delivery.until === (delivery.copy?.lapsedAt ?? 0);
           if (hasCopy(delivery, expired) || !isVisible) kept.push(delivery.offset);
           else expiredCount += 1;
         }
@@ -439,8 +547,11 @@ export class Deliveries {
 
   forget(group: string, topic: string): void {
     const key = subscriptionKey({ group, topic });
-    if (this.isPaged) this.pages.delete(key, [...(this.groups.get(key)?.open.values() ?? [])]);
+    const closed = [...(this.groups.get(key)?.open.values() ?? [])];
+    if (this.isPaged) this.pages.delete(key, closed);
     this.groups.delete(key);
+    this.unlock({ group, topic }, closed);
+    this.onChange({ group, topic });
   }
 
   /** For a snapshot in format 1. */

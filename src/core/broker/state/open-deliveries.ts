@@ -16,6 +16,12 @@ export interface Delivery {
   /** From format 4, for a message in the group's retry topic: the topic whose pops deliver it. */
   readonly origin?: string;
   readonly parking?: Parking;
+  /**
+   * From format 5, for a message that was not delivered because its key was held. It is `blocked` until the key's
+   * earlier deliveries are closed. Then it is `ready` for the next take, and holds the key itself. `until` is no deadline
+   * in these stages: it only orders the ready messages among those that are visible again.
+   */
+  readonly stage?: "blocked" | "ready";
 }
 
 /**
@@ -48,11 +54,15 @@ const before =
   (other: Place): boolean =>
     byPlace(other, place) < 0;
 
-/** Deliveries by their deadlines. */
-export interface Deadlines {
-  readonly leased: SortedList<Delivery>;
-  readonly failed: SortedList<Delivery>;
-}
+/** Deliveries by their states and deadlines. */
+export type Deadlines = {
+  readonly [state in "leased" | "failed" | "blocked" | "ready"]: SortedList<Delivery>;
+};
+
+const listOf = (deadlines: Deadlines, { stage, hasFailed }: Delivery): SortedList<Delivery> =>
+  stage === undefined ? (hasFailed ? deadlines.failed : deadlines.leased) : deadlines[stage];
+const isEmpty = ({ leased, failed, blocked, ready }: Deadlines): boolean =>
+  leased.size + failed.size + blocked.size + ready.size === 0;
 
 /** From this share of the deliveries on, one pass removes them faster. */
 const bulkShare = 1 / 32;
@@ -66,7 +76,7 @@ export class OpenDeliveries {
   private readonly all = new SortedList<Delivery>(byPlace);
   /** Each delivery is in one list of the entry for its origin. No entry is empty. */
   private readonly byOrigin = new Map<string | undefined, Deadlines>();
-  /** Message groups with an open delivery. Their next message must wait. */
+  /** The message groups with an open delivery, in each queue. It is read only before format 5, which has `KeyLocks`. */
   private readonly held = new Set<string>();
   /** The parked deliveries. No entry is empty. */
   private readonly byClient = new Map<string, Set<Delivery>>();
@@ -77,6 +87,12 @@ export class OpenDeliveries {
 
   get heldCount(): number {
     return this.held.size;
+  }
+
+  get blockedCount(): number {
+    let count = 0;
+    for (const { blocked } of this.byOrigin.values()) count += blocked.size;
+    return count;
   }
 
   /** By queue and offset. */
@@ -157,12 +173,14 @@ export class OpenDeliveries {
     if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
   }
 
-  private deadlineListOf({ origin, hasFailed }: Delivery): SortedList<Delivery> {
-    const deadlines = this.byOrigin.getOrInsertComputed(origin, () => ({
+  private deadlineListOf(delivery: Delivery): SortedList<Delivery> {
+    const deadlines = this.byOrigin.getOrInsertComputed(delivery.origin, () => ({
+      blocked: new SortedList(byDeadline),
+      ready: new SortedList(byDeadline),
       leased: new SortedList(byDeadline),
       failed: new SortedList(byDeadline),
     }));
-    return hasFailed ? deadlines.failed : deadlines.leased;
+    return listOf(deadlines, delivery);
   }
 
   private link(delivery: Delivery): void {
@@ -186,9 +204,9 @@ export class OpenDeliveries {
   }
 
   private unlink(delivery: Delivery): void {
-    const { leased, failed } = this.byOrigin.get(delivery.origin) as Deadlines;
-    (delivery.hasFailed ? failed : leased).delete(delivery);
-    if (leased.size + failed.size === 0) this.byOrigin.delete(delivery.origin);
+    const deadlines = this.byOrigin.get(delivery.origin) as Deadlines;
+    listOf(deadlines, delivery).delete(delivery);
+    if (isEmpty(deadlines)) this.byOrigin.delete(delivery.origin);
     this.all.delete(delivery);
     this.unlinkParked(delivery);
   }
@@ -202,9 +220,9 @@ export class OpenDeliveries {
     }
     const isDeleted = ({ queue, offset }: Delivery): boolean =>
       queue === first.queue && offset >= first.offset && offset <= last.offset;
-    for (const [origin, { leased, failed }] of this.byOrigin) {
-      for (const list of [leased, failed]) list.deleteAll(isDeleted);
-      if (leased.size + failed.size === 0) this.byOrigin.delete(origin);
+    for (const [origin, deadlines] of this.byOrigin) {
+      for (const list of Object.values(deadlines)) list.deleteAll(isDeleted);
+      if (isEmpty(deadlines)) this.byOrigin.delete(origin);
     }
     this.all.deleteAll(isDeleted);
     for (const delivery of deliveries) {

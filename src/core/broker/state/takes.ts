@@ -19,8 +19,8 @@ export interface Take {
 export interface Adoption extends Omit<Scan, "runs"> {
   readonly group: string;
   readonly openMax: number;
-  /** For each message, its deliveries so far and, if it names one, its origin. */
-  readonly retries: readonly (readonly [attempt: number, origin?: string])[];
+  /** For each message, its deliveries so far and, if it names one, its origin and the hash of its message group. */
+  readonly retries: readonly (readonly [attempt: number, origin?: string, order?: number])[];
 }
 
 /** What the leader found in consecutive messages of a queue. */

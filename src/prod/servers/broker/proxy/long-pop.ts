@@ -3,7 +3,7 @@ import { LogError } from "../../../../core/base/errors.ts";
 import { responseCodes } from "../../../../core/broker/protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../../../../core/broker/protocol/remoting.ts";
 
-/** A broker misses a pop that it is serving at that moment. */
+/** A broker of the previous release misses a pop that it is serving at that moment. */
 const repeatMs = 200;
 let lastPopId = 0;
 

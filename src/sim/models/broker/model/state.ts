@@ -53,7 +53,13 @@ export interface Subscription {
   readonly next: number[];
   /** In the order of their first delivery. */
   open: Delivery[];
+  /** In format 5: the time of its latest take. */
+  takenAt?: number;
 }
+
+/** Whether the next take would deliver it. */
+export const isDue = ({ stage, until }: Delivery, now: number): boolean =>
+  stage === undefined ? until <= now : stage === "ready";
 
 /** A queue offset, a rejection, a take's deliveries, or whether receipts were valid. */
 export type Outcome =
@@ -73,6 +79,22 @@ export const retained = ({ first, all }: Queue): readonly Queued[] => all.slice(
 /** The offset after the last message that is read from an entry before a commit log offset. */
 const startAfter = (queue: Queue, before: number): number =>
   queue.first + 1 + retained(queue).findLastIndex((queued) => locationOf(queued) < before);
+
+/** In format 5: whether a key of a topic has an open delivery that is not blocked, or with `orBlocked`, any. */
+const isHeld = (
+  holders: readonly (Subscription | undefined)[],
+  topic: string,
+  order: number | undefined,
+  orBlocked = false,
+): boolean =>
+  holders.some((holder) =>
+    holder?.open.some(
+      (one) =>
+        one.order === order &&
+        (one.origin ?? holder.topic) === topic &&
+        (orBlocked || one.stage !== "blocked"),
+    ),
+  );
 
 /** The offsets of a queue that a take looks at. */
 interface Window {
@@ -204,6 +226,30 @@ export class StateModel {
   }
 
   apply(commitLogOffset: number, command: Command): Outcome {
+    const outcome = this.execute(commitLogOffset, command);
+    if (command.kind !== "message" || command.note.settles !== undefined) this.unblock();
+    return outcome;
+  }
+
+  /** Each key that has only blocked messages makes its first one ready. Retries come before the topic's own messages. */
+  private unblock(): void {
+    for (const isRetry of [true, false])
+      for (const { group, topic: holder, open } of this.subscriptions.values()) {
+        const blocked = open.filter(
+          ({ stage, origin }) => stage === "blocked" && isRetry === (origin !== undefined),
+        );
+        const seen = new Set<string>();
+        for (const one of blocked.sort((a, b) => a.offset - b.offset || a.queue - b.queue)) {
+          const topic = one.origin ?? holder;
+          if (seen.size === seen.add(`${topic}/${one.order}`).size) continue;
+          const all = [this.subscription(group, topic), this.subscription(group, `%RETRY%${group}`)];
+          if (isHeld(all, topic, one.order)) continue;
+          open[open.indexOf(one)] = { ...one, stage: "ready", until: all[0]?.takenAt ?? 0 };
+        }
+      }
+  }
+
+  private execute(commitLogOffset: number, command: Command): Outcome {
     switch (command.kind) {
       case "message":
         if (command.note.carries === undefined && isMisplaced(this, command.message, command.note))
@@ -386,9 +432,9 @@ export class StateModel {
     }
     for (const one of this.subscriptions.values()) {
       const kept = one.open.filter(
-        ({ queue, offset, until, copy }) =>
+        ({ queue, offset, until, copy, stage }) =>
           offset >= this.queue(one.topic, queue).first ||
-          until !== (copy?.lapsedAt ?? 0) ||
+          (stage === undefined && until !== (copy?.lapsedAt ?? 0)) ||
           (copy?.at ?? -1) >= before,
       );
       this.lose(one.group, one.topic, one.open.length - kept.length);
@@ -507,12 +553,9 @@ export class StateModel {
     const queues = this.readQueues(take.topic);
     for (const { id } of queues) this.resets.delete(`${take.group}/${take.topic}/${id}`);
     const windows = (take.scans ?? []).flatMap((one) => windowsOf(queues, one));
-    return this.deliver(
-      this.subscribe(take.group, take.topic),
-      this.subscription(take.group, retryTopic),
-      take,
-      windows,
-    );
+    const subscription = this.subscribe(take.group, take.topic);
+    if (this.format >= 5) subscription.takenAt = take.now;
+    return this.deliver(subscription, this.subscription(take.group, retryTopic), take, windows);
   }
 
   /** The entry gives the extent. The attempts and origins are the model's own. */
@@ -520,7 +563,8 @@ export class StateModel {
     const topic = `%RETRY%${group}`;
     const { first, all } = this.queue(topic, id);
     if (from < first || all[from]?.message.commitLogOffset !== commitLogOffset) return;
-    const { next, open } = this.subscribe(group, topic);
+    const subscription = this.subscribe(group, topic);
+    const { next, open } = subscription;
     for (const queue of this.readQueues(topic)) this.resets.delete(`${group}/${topic}/${queue.id}`);
     const start = Math.max(first, next[id] ?? 0);
     if (start < from) return;
@@ -529,7 +573,12 @@ export class StateModel {
       ({ message }) => message,
     )) {
       const origin = properties["RETRY_TOPIC"];
-      open.push({ queue: id, offset, attempt, until: 0, ...(origin !== undefined && { origin }) });
+      const retry = { queue: id, offset, attempt, until: 0, ...(origin !== undefined && { origin }) };
+      const order = hash(properties["__SHARDINGKEY"]);
+      if (this.format < 5 || origin === undefined || order === 0) open.push(retry);
+      else if (isHeld([this.subscription(group, origin), subscription], origin, order))
+        open.push({ ...retry, order, stage: "blocked" });
+      else open.push({ ...retry, order });
     }
     while (next.length < id) next.push(0);
     next[id] = start + adopted.length;
@@ -560,7 +609,13 @@ export class StateModel {
       next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
       open: [],
     };
-    const copy = { group, topic, next: [...next], open: [...open] };
+    const copyOf = (deliveries: readonly Delivery[]): Delivery[] =>
+      deliveries.map((one) => {
+        if (only === undefined || one.stage !== "ready") return one;
+        const { stage: _, ...leased } = one;
+        return leased;
+      });
+    const copy = { group, topic, next: [...next], open: copyOf(open) };
     const queues = this.readQueues(topic).filter(({ id }) => id === (only ?? id));
     const take = {
       group,
@@ -572,7 +627,7 @@ export class StateModel {
     };
     const retries = this.subscription(group, `%RETRY%${group}`);
     return (
-      this.deliver(copy, retries && { ...retries, open: [...retries.open] }, take, queues.map(wholeOf))
+      this.deliver(copy, retries && { ...retries, open: copyOf(retries.open) }, take, queues.map(wholeOf))
         .length > count
     );
   }
@@ -585,11 +640,11 @@ export class StateModel {
     windows: readonly Window[],
   ): readonly Delivery[] {
     const taken: Delivery[] = [];
-    if (take.prefersNew) this.deliverNew(subscription, take, windows, taken);
     const adopted = retries === undefined || retries.topic === take.topic ? [] : [retries];
+    if (take.prefersNew) this.deliverNew([subscription, ...adopted], take, windows, taken);
     const lapsed = [subscription, ...adopted].flatMap((holder) =>
       holder.open
-        .filter((one) => one.until <= take.now && (holder === subscription || one.origin === take.topic))
+        .filter((one) => isDue(one, take.now) && (holder === subscription || one.origin === take.topic))
         .map((one) => ({ holder, one })),
     );
     lapsed.sort(({ one: a }, { one: b }) => a.until - b.until || a.queue - b.queue || a.offset - b.offset);
@@ -601,6 +656,7 @@ export class StateModel {
         copy,
         hasFailed: _,
         parking: __,
+        stage: ___,
         ...delivery
       } = { ...one, attempt: one.attempt + 1, until: take.now + take.invisibleMs };
       const queue = this.queue(holder.topic, one.queue);
@@ -615,30 +671,36 @@ export class StateModel {
       else if (holder === this.subscription(holder.group, holder.topic))
         this.lose(holder.group, holder.topic, 1);
     }
-    if (!take.prefersNew) this.deliverNew(subscription, take, windows, taken);
+    if (!take.prefersNew) this.deliverNew([subscription, ...adopted], take, windows, taken);
     return taken;
   }
 
+  /** @param holders the group's progress on the topic and, if it has any, on its retry topic. */
   private deliverNew(
-    subscription: Subscription,
-    { countMax, now, invisibleMs, tags, openMax = this.capacity.inFlightMax }: Take,
+    holders: readonly [Subscription, ...Subscription[]],
+    { topic, countMax, now, invisibleMs, tags, openMax = this.capacity.inFlightMax }: Take,
     windows: readonly Window[],
     taken: Delivery[],
   ): void {
     const until = now + invisibleMs;
-    const { open, next } = subscription;
+    const [{ open, next }] = holders;
+    const isFull = (): boolean =>
+      open.length >= openMax && open.filter(({ stage }) => stage !== "blocked").length >= openMax;
     let skipsLeft = this.capacity.skippedMax;
     for (const { queue, from, end, marks } of windows) {
       const { id, first, all } = queue;
       let offset = Math.max(first, next[id] ?? 0);
       if (offset < from) continue;
-      for (; taken.length < countMax && open.length < openMax && skipsLeft > 0; offset++) {
+      for (; taken.length < countMax && !isFull() && skipsLeft > 0; offset++) {
         const queued = all[offset];
         if (queued === undefined || offset >= end) break;
         const { tag, order } = queued;
         if (tags === undefined ? marks?.[offset - from] === -1 : !tags.includes(tag)) skipsLeft -= 1;
-        else if (open.some((one) => one.queue === id && one.order === order)) break;
-        else {
+        else if (this.format < 5 && open.some((one) => one.queue === id && one.order === order)) break;
+        else if (this.format >= 5 && isHeld(holders, topic, order, true)) {
+          if (open.length >= openMax) break;
+          open.push({ queue: id, offset, attempt: 0, until: 0, order, stage: "blocked" });
+        } else {
           const delivery = { queue: id, offset, attempt: 1, until, ...(order !== 0 && { order }) };
           open.push(delivery);
           taken.push(delivery);
@@ -665,7 +727,7 @@ export class StateModel {
       (one) => one.queue === queue && one.offset === offset && one.attempt === attempt,
     );
     const one = open[at];
-    if (one === undefined) return false;
+    if (one === undefined || (until !== undefined && one.stage !== undefined)) return false;
     const { hasFailed: _, parking: __, ...kept } = one;
     const marks = { ...(hasFailed && { hasFailed }), ...(parking && { parking }) };
     open.splice(at, 1, ...(until === undefined ? [] : [{ ...kept, until, ...marks }]));

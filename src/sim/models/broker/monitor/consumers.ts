@@ -106,6 +106,8 @@ export class ConsumerModel {
       .find((one) => one.link === link);
     const isBarred = member?.data?.messageModel === "BROADCASTING" && !settings.consumeBroadcastEnable;
     const isReadable = ((context.state().topics.get(topic)?.permission ?? 4) & 4) !== 0;
+    if (code === requests.popMessage && fields["awaitResume"] === "true" && !settings.consumeEnable)
+      return undefined;
     if (isBarred || !isReadable || !settings.consumeEnable)
       return { ...forbidden, fields: { paused: "true" } };
     return code === requests.popMessage ? undefined : this.pull(link, fields);

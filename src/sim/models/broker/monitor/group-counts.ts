@@ -16,7 +16,8 @@ export function expectCounts(context: MonitorContext, topic: string): Expected {
   );
   const groups = state.topics.has(topic) ? [...new Set(readers.map(({ group }) => group))].sort() : [];
   const counts = groups.map((group) => {
-    const [open, waiting] = [state.repeatable(group, topic), waitingIn(group, topic)];
+    const [all, waiting] = [state.repeatable(group, topic), waitingIn(group, topic)];
+    const open = all.filter(({ stage }) => stage === undefined);
     const inFlight = open.filter(({ until, hasFailed }) => until > context.nowMs() && !hasFailed).length;
     const scheduled = [...state.delayed.keys()].filter((id) => {
       const message = context.history.messages.get(id);
@@ -30,7 +31,7 @@ export function expectCounts(context: MonitorContext, topic: string): Expected {
     return {
       group,
       topic,
-      waiting,
+      waiting: waiting + all.length - open.length,
       inFlight,
       retrying: open.length - inFlight + scheduled.length,
       dead: waitingIn(group, `%DLQ%${group}`) + openIn(group, `%DLQ%${group}`),

@@ -25,7 +25,7 @@ import {
   notServing,
   outcomeUnknown,
 } from "../model/responses.ts";
-import { receiptRange } from "../model/state.ts";
+import { isDue, receiptRange } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 import { invalidFilter, skipsAsFiltered } from "./filters.ts";
 import { settingsOf } from "./groups.ts";
@@ -111,7 +111,13 @@ export class PopModel {
     const isPolling = [...this.pops].some(
       (pop) => !pop.hasAppended && !pop.isWithdrawn && pop.ticksLeft === undefined && pop.isPolling(),
     );
-    return isPolling && this.topic !== `%RETRY%${this.group}` ? this.group : undefined;
+    return isPolling && !this.isPaused && this.topic !== `%RETRY%${this.group}` ? this.group : undefined;
+  }
+
+  private get isPaused(): boolean {
+    const { context, group, topic } = this;
+    const permission = context.state().topics.get(topic)?.permission ?? 4;
+    return (permission & 4) === 0 || !settingsOf(context, group).consumeEnable;
   }
 
   /** A consumer has not started a message, whose lease may have ended meanwhile. */
@@ -148,6 +154,7 @@ export class PopModel {
    */
   private hasMessageFor({ filter }: Pop): boolean {
     const { context, group, topic, takesInFlight } = this;
+    if (this.isPaused) return false;
     if (takesInFlight.size > 0 && (filter !== "all" || this.hasExpiredHolder())) return false;
     const claimed = [...takesInFlight].reduce((sum, { countMax }) => sum + countMax, 0);
     return context
@@ -187,7 +194,7 @@ export class PopModel {
     };
   }
 
-  /** The pop may end at once. The broker misses it if it is being served, so it may also keep waiting. */
+  /** The pop ends at once, unless it is being served. */
   expectWithdrawal({ popId }: Fields): Expectation {
     for (const pop of this.pops) if (pop.id === popId) pop.isWithdrawn = true;
     return { code: codes.success };
@@ -371,6 +378,7 @@ export class PopModel {
   }
 
   private take(take: Take): ((result: AppendResult) => void) | string {
+    if (this.isPaused) return "a take is for a group that is paused";
     if (take.countMax === 0) return this.emptyTake(take);
     const [waiting] = this.surplus;
     if (waiting !== undefined)
@@ -417,7 +425,7 @@ export class PopModel {
     const lapsed = this.context
       .state()
       .repeatable(this.group, this.topic)
-      .filter(({ until }) => until <= now);
+      .filter((one) => isDue(one, now));
     const wasStarved = this.hasStarved;
     this.hasStarved =
       openMax !== undefined && !prefersNew && lapsed.length >= countMax && countAccepted(scans) > 0;
@@ -431,7 +439,7 @@ export class PopModel {
     return (
       covered !== undefined &&
       scans.every((scan) => covered.includes(JSON.stringify(scan))) &&
-      open.every(({ until }) => until > now)
+      !open.some((one) => isDue(one, now))
     );
   }
 

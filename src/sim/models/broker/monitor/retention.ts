@@ -69,7 +69,8 @@ export class MessageRetentionModel {
     const state = this.context.state();
     return [...state.subscriptions.values()].flatMap(({ group, topic, open }) =>
       open.flatMap((delivery) => {
-        const found = delivery.until > now && state.poppable({ group, topic, ...delivery });
+        const isWanted = now < 0 || (delivery.stage === undefined && delivery.until > now);
+        const found = isWanted && state.poppable({ group, topic, ...delivery });
         return found ? [{ id: found.message.commitLogOffset, location: found.location, delivery }] : [];
       }),
     );

@@ -37,6 +37,7 @@ export class PopConsumer {
       maxMsgNums,
       invisibleTime: dice.oneIn(15) ? dice.below(3) : client.spanMs(1_500),
       pollTime: dice.oneIn(5) ? undefined : client.spanMs(700),
+      awaitResume: dice.pick([undefined, "true"]),
       exp: filter?.subString,
       expType: filter?.expressionType,
       maxReconsumeTimes: dice.oneIn(8) ? dice.pick([-1, 0, 1, 30]) : undefined,
