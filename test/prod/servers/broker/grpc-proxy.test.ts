@@ -134,6 +134,7 @@ describe("RocketMQ's gRPC proxy", function () {
     cluster.broker.ask(requests.createConsumerGroup, {}, toJson({ groupName: "own", ...own }));
     expect(await settingsOf("own")).to.nested.include({
       "subscription.fifo": true,
+      "subscription.receiveBatchSize": 1,
       "backoffPolicy.maxAttempts": 3,
       "backoffPolicy.exponentialBackoff.initial.seconds": 5,
     });
@@ -342,13 +343,13 @@ describe("RocketMQ's gRPC proxy", function () {
     );
   });
 
-  it("dead-letters an undeliverable message immediately, so that its queue advances", async () => {
+  it("dead-letters an undeliverable message immediately, so that its message group advances", async () => {
     sendCompressed(Buffer.alloc(9 * mebibyte), "__SHARDINGKEY\u0001k");
     cluster.broker.send("t", "same group", { __SHARDINGKEY: "k" });
     cluster.broker.send("t", "no group");
-    expect(await received("t")).to.deep.equal([]);
+    expect(await received("t")).to.deep.equal(["no group"]);
     for (let n = 0; n < 500 && cluster.broker.state.queue("%DLQ%g", 0).end === 0; n++) await sleep(10);
-    expect(await received("t")).to.deep.equal(["same group", "no group"]);
+    expect(await received("t")).to.deep.equal(["same group"]);
     expect(cluster.broker.pull("%DLQ%g")).to.have.length(1);
   });
 

@@ -181,7 +181,7 @@ export class GrpcMessages {
       if (message === undefined) {
         // The copy would be the next message of this topic, and so on without end.
         if (receipt.topic.name === deadLetterTopicOf(receipt.group.name)) continue;
-        // The message can never be delivered and would block its queue. If dead-lettering fails, the next
+        // The message can never be delivered and would block its message group. If dead-lettering fails, the next
         // delivery retries it.
         this.sendToDeadLetter(receipt).catch((error: unknown) => {
           const fault = asFault(error);

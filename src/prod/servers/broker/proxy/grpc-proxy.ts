@@ -53,6 +53,8 @@ const deadlineSecondsMax = 1_000_000;
 /** The API's `Permission` for a topic's `perm`. */
 const permissionOf = (perm: number): number =>
   1 + ((perm & permissions.read) === 0 ? 0 : 1) + ((perm & permissions.write) === 0 ? 0 : 2);
+/** The calls of a FIFO consumer return one message each, so it gets several assignments. */
+const orderedQueueIds = [-1, 0, 1, 2, 3, 4, 5, 6];
 const acceptMessageTypes = Object.values(messageTypes);
 
 /** The proxy for RocketMQ's gRPC clients. It stores no data, and survives broker failures. */
@@ -65,6 +67,8 @@ export class GrpcProxy {
   private readonly transactions: GrpcTransactions;
   private readonly tls: ServerTls | undefined;
   private readonly listener: GrpcListener;
+  /** By client, for as long as its latest telemetry call is open. */
+  private readonly settings = new Map<string, GrpcSettings>();
   private renewalTimer: NodeJS.Timeout | undefined;
 
   /** @param tls used both for its clients and for its connections to brokers and name servers. */
@@ -153,6 +157,8 @@ export class GrpcProxy {
         const session = calls.sessionOf(call);
         call.once("close", () => transactions.closed(session));
         const own = new GrpcSettings(this.routes, callerFields(call.metadata, call.getPeer()));
+        this.settings.set(client, own);
+        call.once("close", () => this.settings.get(client) === own && this.settings.delete(client));
         return async ({ settings }) => {
           if (settings?.publishing) transactions.announced(session, settings.publishing.topics);
           return settings
@@ -199,10 +205,13 @@ export class GrpcProxy {
     const routes = await this.routes.routes(topic.name);
     if (group !== null && isGroupName(group.name))
       for (const { name } of routes) void this.messages.adopt({ topic, group, caller }, client, name);
-    // With queue id -1, the broker serves each consumer from all queues.
-    const assignments = routes.map(({ name, perm }) => ({
-      messageQueue: { topic, id: -1, permission: permissionOf(perm), broker: { name, id: 0, endpoints } },
-    }));
+    // A consumer keeps one receive call open for each assignment. Each is served from all queues, whatever its id.
+    const ids = this.settings.get(client)?.isOrdered === true ? orderedQueueIds : [-1];
+    const assignments = routes.flatMap(({ name, perm }) =>
+      ids.map((id) => ({
+        messageQueue: { topic, id, permission: permissionOf(perm), broker: { name, id: 0, endpoints } },
+      })),
+    );
     return { status: ok, assignments };
   }
 

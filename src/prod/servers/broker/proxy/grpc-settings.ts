@@ -51,6 +51,11 @@ export class GrpcSettings {
     this.caller = caller;
   }
 
+  /** Whether its consumer has been told to use FIFO mode. */
+  get isOrdered(): boolean {
+    return this.known.consumeMessageOrderly;
+  }
+
   async complete(settings: Settings, bodyBytesMax: number): Promise<object> {
     const added = settings.publishing
       ? {
@@ -73,7 +78,14 @@ export class GrpcSettings {
         maxAttempts: Math.min(2 ** 31 - 1, retryMaxTimes + 1),
         ...backoffOf(groupRetryPolicy),
       },
-      subscription: { ...subscription, fifo, receiveBatchSize: 32, longPollingTimeout: timeOf(20_000) },
+      // In FIFO mode, a client processes and retries the messages of one response one after the other. They belong to
+      // different message groups, so one that fails would hold back the others.
+      subscription: {
+        ...subscription,
+        fifo,
+        receiveBatchSize: fifo ? 1 : 32,
+        longPollingTimeout: timeOf(20_000),
+      },
     };
   }
 
