@@ -1,10 +1,10 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { retry } from "#harness/processes";
 import { type BrokerGroup, startBrokerGroup } from "#harness/servers/broker-group";
 import { Processes } from "#harness/servers/processes";
 import { type NewJob, QueueClient } from "#prod/index";
 import { JobChecker } from "./queue/job-checker.ts";
-import { group, keyOf, leaseMs, topic } from "./queue/plan.ts";
+import { Kills } from "./queue/kills.ts";
+import { group, type HandlerEvent, keyOf, leaseMs, topic } from "./queue/plan.ts";
 import { exitMsMax, Workers } from "./queue/workers.ts";
 import { count, type Progress } from "./support/progress.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
@@ -13,8 +13,6 @@ const long = { jobs: 100_000, rounds: 40 };
 const short = { jobs: 1_500, rounds: 3 };
 const jobsMin = 1_000;
 const workerCount = 5;
-/** The brokers that the rounds kill, in turn. */
-const victims = ["leader", "all", "follower", "leader"] as const;
 /** The test stops waiting if no handler starts or ends for this long. It is also the timeout of calls. */
 const stallMsMax = 60_000;
 /** After this long without a run, the leases of all unsettled jobs have expired. */
@@ -34,14 +32,14 @@ export const soak: Soak = {
 
 interface Stage {
   readonly brokers: BrokerGroup;
-  readonly workers: Workers;
+  readonly workers: Workers<HandlerEvent>;
   readonly progress: Progress;
 }
 
 /** Paces the jobs by the progress of the workers, so that every kill interrupts both sends and handlers. */
 class QueueRun {
   readonly checker: JobChecker;
-  readonly kills = { workers: 0, brokers: 0 };
+  readonly kills: Kills;
   private readonly stage: Stage;
   private readonly size: typeof long;
   private lastEventAt = performance.now();
@@ -49,6 +47,7 @@ class QueueRun {
   constructor(stage: Stage, size: typeof long) {
     this.stage = stage;
     this.size = size;
+    this.kills = new Kills(stage.brokers, stage.workers);
     this.checker = new JobChecker(size.jobs);
   }
 
@@ -65,27 +64,11 @@ class QueueRun {
         if (!hasRoom() && !(await this.observeUntil(hasRoom))) return;
         yield { data: String(job), key: keyOf(job) };
         if (job !== Math.floor((first + end) / 2)) continue;
-        recovery = this.killAndRestart(round);
+        recovery = this.kills.strike(round);
         recovery.catch(() => undefined);
       }
       await recovery;
     }
-  }
-
-  private async killAndRestart(round: number): Promise<void> {
-    const { brokers, workers } = this.stage;
-    const exited = brokers.brokers.find(({ isRunning }) => !isRunning);
-    if (exited !== undefined) throw exited.exitError();
-    const leader = await retry("waiting for a leader", () => brokers.leader());
-    const follower = brokers.brokers.filter((broker) => broker !== leader).slice(0, 1);
-    const kind = victims[round % victims.length] ?? "leader";
-    const killed = { leader: [leader], follower, all: brokers.brokers }[kind];
-    this.kills.workers += 1;
-    this.kills.brokers += killed.length;
-    await Promise.all([
-      workers.killAndRestart(round),
-      ...killed.map((broker) => broker.kill().then(() => broker.start())),
-    ]);
   }
 
   /** Waits until all jobs are finished, and the brokers have had the time to repeat any of them. */
@@ -121,13 +104,14 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
     const client = new QueueClient({ nameServers: brokers.nameServer, timeoutMs: stallMsMax });
     processes.onStop(() => client.close());
     await client.create(topic, { queues: 32 });
-    const workers = new Workers(processes, brokers.nameServer, workerCount);
+    const program = new URL("./queue/worker.js", import.meta.url);
+    const workers = new Workers<HandlerEvent>(processes, program, brokers.nameServer, workerCount);
     await workers.ready();
 
     progress.begin("jobs finished", jobs);
     const begun = performance.now();
     const queue = new QueueRun({ brokers, workers, progress }, { jobs, rounds });
-    const { checker, kills } = queue;
+    const [checker, kills] = [queue.checker, queue.kills.counts];
     let sent = 0;
     for await (const { id } of client.sendAll(topic, queue.jobs())) checker.identify(sent++, id);
     await queue.drain();

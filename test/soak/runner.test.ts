@@ -240,6 +240,12 @@ describe("npm run soak @slow", () => {
     expect(JSON.parse(stdout)).to.deep.include({ verdict: "pass", completed: 1_492, dead: 8, kills });
   }).timeout(240_000);
 
+  it("completes the healthy keys of a queue in order, beside failing keys and a backlog", () => {
+    const { code, stdout, stderr } = run("queue-keys", "--short", "--json");
+    expect(code, stdout + stderr).to.equal(0);
+    expect(JSON.parse(stdout)).to.include({ verdict: "pass", healthy: 4_950, reordered: 0 });
+  }).timeout(240_000);
+
   it("runs a soak in its thread, and prints one JSON object", () => {
     const { code, stdout } = run(
       "fuzz",

@@ -8,6 +8,8 @@ const inFull = [
   "disk-full",
   "members",
   "proxy-kills",
+  "queue-idle",
+  "queue-keys",
   "restart",
 ];
 

@@ -3,25 +3,25 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Process } from "#harness/servers/process";
 import type { Processes } from "#harness/servers/processes";
-import type { HandlerEvent } from "./plan.ts";
 
 /** Shorter than the 30 s after which `close` gives up, and than any long poll. */
 export const exitMsMax = 10_000;
-const program = fileURLToPath(new URL("./worker.js", import.meta.url));
 
 /** The worker processes, and the journal of their handlers. */
-export class Workers {
+export class Workers<Event> {
   private readonly children: readonly Process[];
   private readonly journal: number;
   private readonly chunk = Buffer.alloc(2 ** 20);
   private partialLine = "";
 
-  constructor(processes: Processes, nameServer: string, count: number) {
+  constructor(processes: Processes, program: URL, nameServer: string, count: number) {
     const file = processes.path("journal");
     this.journal = fs.openSync(file, "a+");
     processes.onStop(() => fs.closeSync(this.journal));
     this.children = Array.from({ length: count }, (_, at) =>
-      processes.spawn(`worker-${at}`, [process.execPath, program, nameServer, file], { channel: "stdout" }),
+      processes.spawn(`worker-${at}`, [process.execPath, fileURLToPath(program), nameServer, file], {
+        channel: "stdout",
+      }),
     );
   }
 
@@ -30,7 +30,7 @@ export class Workers {
   }
 
   /** The events since the last call. */
-  *newEvents(): Generator<HandlerEvent> {
+  *newEvents(): Generator<Event> {
     for (;;) {
       const bytes = fs.readSync(this.journal, this.chunk);
       if (bytes === 0) return;
