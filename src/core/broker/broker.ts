@@ -17,18 +17,14 @@ import { type ConsumerSettings, defaultConsumerSettings } from "./consume/consum
 import { ConsumerGroups } from "./consume/consumers.ts";
 import { DeadLetters } from "./consume/dead-letters.ts";
 import { checkFilter } from "./consume/filter.ts";
-import {
-  type GroupCounts,
-  groupCountsOf,
-  type StoppedGroup,
-  stoppedGroupsOf,
-} from "./consume/group-counts.ts";
+import { type GroupCounts, groupCountsOf } from "./consume/group-counts.ts";
 import { ParkedLeases } from "./consume/parked-leases.ts";
 import { Pops } from "./consume/pops.ts";
 import { PullRedirects } from "./consume/pull-redirects.ts";
 import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
 import { RetryExchange } from "./consume/retry-exchange.ts";
+import { type StoppedGroup, StoppedGroups } from "./consume/stopped-groups.ts";
 import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
 import { Forwarder } from "./forward/forwarder.ts";
@@ -125,6 +121,7 @@ export class Broker {
   private readonly pulls: Pulls;
   private readonly redirects: PullRedirects;
   private readonly pops: Pops;
+  private readonly stopped: StoppedGroups;
   private readonly deadLetters: DeadLetters;
   private readonly parked: ParkedLeases;
   private readonly consumers: ConsumerGroups;
@@ -183,7 +180,8 @@ export class Broker {
     this.redirects = new PullRedirects(this.context, host);
     const retries = new RetryExchange(this.context, this.sends);
     this.pulls = new Pulls(this.context, retries, this.redirects);
-    this.pops = new Pops(this.context, this.sends, retries);
+    this.stopped = new StoppedGroups(this.context);
+    this.pops = new Pops(this.context, this.sends, retries, this.stopped);
     this.deadLetters = new DeadLetters(this.context, this.sends);
     this.parked = new ParkedLeases(this.context);
     this.locks = new QueueLocks(this.context);
@@ -313,8 +311,7 @@ export class Broker {
 
   /** Empty unless this broker is the leader, whose limit applies. */
   get stoppedGroups(): readonly StoppedGroup[] {
-    const { state, consumerSettings } = this.context;
-    return this.isServing ? stoppedGroupsOf(state, consumerSettings.unacknowledgedMax) : [];
+    return this.isServing ? this.stopped.list() : [];
   }
 
   /** As `LeaderWork.nextDue`. */

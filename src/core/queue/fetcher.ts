@@ -163,6 +163,7 @@ export class Fetcher {
       maxReconsumeTimes: String(this.deliveriesMax - 1),
       longPollTime: String(pollTime / millisecond),
       popId: this.newPopId(),
+      awaitResume: "true",
     };
     const pop: Pop = { route, count, fields, abandon: undefined, withdrawal: undefined };
     this.pops.add(pop);

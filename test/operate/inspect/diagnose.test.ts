@@ -255,6 +255,8 @@ describe("the problems of a cluster", () => {
     const snapshot = snapshotOf({ groups: [{ ...group, servers }] });
     expect(codes(snapshot)).to.deep.equal(["group-stopped"]);
     expect(overviewOf(snapshot).problems[0].text).to.match(/billing .* orders .* 5 unacknowledged/);
+    broker.stoppedGroups[0].longestKey = { name: "acme\n", blocked: 4 };
+    expect(overviewOf(snapshot).problems[0].text).to.include('4 messages waiting behind the key "acme\\n"');
   });
 
   describe("about retention", () => {

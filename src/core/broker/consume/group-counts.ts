@@ -32,11 +32,11 @@ export interface CountsQuery {
 }
 
 const rowsMax = 1_000;
-const stoppedMax = 20;
 /** Queues that one query examines, in a few milliseconds. */
 const queuesMax = 16_000;
 
-function countWaiting(state: BrokerState, group: string, topic: string): number {
+/** The messages that a group has not taken from its queues yet. */
+export function countWaiting(state: BrokerState, group: string, topic: string): number {
   let waiting = 0;
   for (const { queue, pullOffset } of progressOf(state, group, topic))
     waiting += Math.max(0, queue.end - Math.max(queue.first, pullOffset));
@@ -53,8 +53,13 @@ function* subscriptionsOf({ readers }: BrokerState, only: string | undefined): G
     for (const topic of only === undefined ? readers.topicsOf(group).keys() : [only]) yield [group, topic];
 }
 
-/** Whether a group gets no new messages of a topic until it acknowledges some. */
-function isAtLimit(state: BrokerState, group: string, topic: string, unacknowledgedMax: number): boolean {
+/** Whether a group has as many open deliveries of a topic as it may. */
+export function isAtLimit(
+  state: BrokerState,
+  group: string,
+  topic: string,
+  unacknowledgedMax: number,
+): boolean {
   return (state.deliveries.of(group, topic)?.open.size ?? 0) >= unacknowledgedMax;
 }
 
@@ -108,20 +113,4 @@ export function deadLetterCountsOf(state: BrokerState): DeadLetterCounts {
     if (count > 0) dead.set(group, count);
   }
   return { dead, isTruncated: false };
-}
-
-export interface StoppedGroup {
-  readonly group: string;
-  readonly topic: string;
-  readonly limit: number;
-}
-
-/** The first groups that the limit has stopped, however many others there are. */
-export function stoppedGroupsOf(state: BrokerState, unacknowledgedMax: number): readonly StoppedGroup[] {
-  const limit = unacknowledgedMax;
-  const stopped = [];
-  for (const { group, topic } of state.deliveries.subscriptions())
-    if (isAtLimit(state, group, topic, unacknowledgedMax) && countWaiting(state, group, topic) > 0)
-      if (stopped.push({ group, topic, limit }) === stoppedMax) break;
-  return stopped;
 }

@@ -30,6 +30,7 @@ import { PopSurplus } from "./pop-surplus.ts";
 import { pauseOf } from "./read-pause.ts";
 import { receiptFor, receiptOf, receiptText } from "./receipts.ts";
 import type { RetryExchange } from "./retry-exchange.ts";
+import type { StoppedGroups } from "./stopped-groups.ts";
 import { WaitingPops } from "./waiting-pops.ts";
 
 interface PendingPop {
@@ -81,6 +82,7 @@ export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
   private readonly retries: RetryExchange;
+  private readonly stopped: StoppedGroups;
   private readonly waiting: WaitingPops<PendingPop>;
   /** The pops that have no response yet, whether they wait or are being served. */
   private readonly byConnection = new WeakMap<WireConnection, Set<PendingPop>>();
@@ -91,10 +93,11 @@ export class Pops {
   private readonly planning = new Map<string, Set<{ isOutdated: boolean }>>();
   private isOpen = false;
 
-  constructor(context: BrokerContext, sends: Sends, retries: RetryExchange) {
+  constructor(context: BrokerContext, sends: Sends, retries: RetryExchange, stopped: StoppedGroups) {
     this.context = context;
     this.sends = sends;
     this.retries = retries;
+    this.stopped = stopped;
     this.waiting = new WaitingPops(context.clock, (pending) => this.serve(pending));
   }
 
@@ -163,6 +166,7 @@ export class Pops {
       isEnded: false,
     };
     siblings.add(pending);
+    this.stopped.popped(pending);
     this.serve(pending);
   }
 
@@ -356,6 +360,7 @@ export class Pops {
         if (applied?.outcome === undefined)
           return reply(outcomeUnknown("the result of the pop is no longer known"));
         const taken = takenOf(applied.outcome);
+        this.stopped.popped(pending);
         // After a take that has only skipped messages, the next skips share an entry.
         if (taken.length === 0 && blocked === 0 && filter !== everything) this.rest(pending);
         else this.read(pending, taken);

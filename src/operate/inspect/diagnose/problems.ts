@@ -100,7 +100,14 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
     yield warning("disk-space", text, space, server);
   }
   yield* backlogProblems(server, broker?.diskShortage !== undefined || share > diskShareMax);
-  for (const { group, topic, limit } of broker?.stoppedGroups ?? []) {
+  for (const { group, topic, limit, longestKey } of broker?.stoppedGroups ?? []) {
+    if (longestKey !== undefined) {
+      const key = longestKey.name === undefined ? "one key" : `the key ${JSON.stringify(longestKey.name)}`;
+      const text = `The consumer group ${group} has reached the limit of ${limit} unacknowledged messages of ${topic} on ${who}, with ${counted(longestKey.blocked, "message")} waiting behind ${key}. A message that must wait for its key now stops its queue.`;
+      const advice = "Fix or speed up the consumers of that key, or raise maxUnacknowledgedMessages.";
+      yield warning("group-stopped", text, advice, server);
+      continue;
+    }
     const text = `The consumer group ${group} gets no new messages of ${topic} from ${who}, because it has reached the limit of ${limit} unacknowledged messages.`;
     const advice =
       "Fix the consumers that fail, or raise maxUnacknowledgedMessages, which applies once an upgrade is finalized.";

@@ -16,7 +16,7 @@ export interface QueueClientOptions {
 
 /** The options of `QueueClient.create`. */
 export interface CreateTopicOptions extends CallOptions {
-  /** The queues in each broker group, from 1 to 1,024; by default 8. A key that is stuck holds back only its own queue. */
+  /** The queues in each broker group, from 1 to 1,024; by default 8. It does not limit how many jobs or keys run at once. */
   readonly queues?: number;
   /** The `brokerClusterName`, if the name servers know several. */
   readonly cluster?: string;

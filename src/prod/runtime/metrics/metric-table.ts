@@ -138,7 +138,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_broker_disk_full", "gauge", [], "1 while the disk is [too full for sends](BROKERS.md#full-disks)."],
     ["quorumlog_broker_consumer_lag", "gauge", ["consumer_group", "topic"], "Retained messages from the group's first unacknowledged one to the end of each queue. Only the leader reports it."],
     ["quorumlog_broker_consumer_messages", "gauge", ["consumer_group", "topic", "state"], "The group's messages that are [`waiting`, `in-flight` or `retrying`](COMMANDS.md#consumer-groups). Only the leader reports them."],
-    ["quorumlog_broker_consumer_stopped", "gauge", ["consumer_group", "topic"], "1 while the group gets no new messages, because it has reached `maxUnacknowledgedMessages`; otherwise absent. Only the leader reports it, for up to 20 pairs."],
+    ["quorumlog_broker_consumer_stopped", "gauge", ["consumer_group", "topic"], "1 while the group has reached `maxUnacknowledgedMessages`, which holds back new messages; otherwise absent. Only the leader reports it, for up to 20 pairs."],
     ["quorumlog_broker_dead_letters", "gauge", ["consumer_group"], "Retained dead letters that the group has neither replayed nor consumed. Only the leader reports them."],
     ["quorumlog_broker_consumer_lag_truncated", "gauge", [], "1 if lags or counts are omitted. A scrape covers 1,000 pairs of a group and a topic, and separately 1,000 groups with dead letters, each in about 16,000 queues."],
     ["quorumlog_broker_registered", "gauge", ["name_server"], "1 while that name server accepts the broker's registration."],

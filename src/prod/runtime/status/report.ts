@@ -1,3 +1,4 @@
+import type { StoppedGroup } from "../../../core/broker/consume/stopped-groups.ts";
 import {
   boolean,
   InvalidRequest,
@@ -181,10 +182,8 @@ export interface BrokerReport {
   readonly permission?: number | undefined;
   /** On the leader: the unfinished messages that it keeps, and those that its limits delete. */
   readonly retention?: RetentionReport | undefined;
-  /** On the leader: the consumer groups that get no new messages of a topic, because `limit` are unacknowledged. */
-  readonly stoppedGroups?:
-    | readonly { readonly group: string; readonly topic: string; readonly limit: number }[]
-    | undefined;
+  /** On the leader: the consumer groups that have reached the limit of unacknowledged messages. */
+  readonly stoppedGroups?: readonly StoppedGroup[] | undefined;
 }
 
 /** The gRPC method of log nodes, peer ports and both kinds of proxy. Its request is empty. */
@@ -271,7 +270,17 @@ const reportShape = record<ServerReport>({
           held: optional(record({ cause: name, remedy: name })),
         }),
       ),
-      stoppedGroups: optional(list(record({ group: name, topic: name, limit: number }), listedMax)),
+      stoppedGroups: optional(
+        list(
+          record({
+            group: name,
+            topic: name,
+            limit: number,
+            longestKey: optional(record({ name: optional(name), blocked: number })),
+          }),
+          listedMax,
+        ),
+      ),
     }),
   ),
   quorums: optional(record({ ensembleSize: number, writeQuorumSize: number, ackQuorumSize: number })),
