@@ -26,6 +26,7 @@ import { growAndMove } from "./grow-and-move.ts";
 import { growAndMoveLog } from "./grow-and-move-log.ts";
 import { idle } from "./idle.ts";
 import { jobQueue } from "./job-queue.ts";
+import { jobRepair } from "./job-repair.ts";
 import { jobRetention } from "./job-retention.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
@@ -142,6 +143,7 @@ export const scenarios: readonly Scenario[] = [
   queueClients,
   jobQueue,
   jobRetention,
+  jobRepair,
   brokerProxy,
   brokerBacklog,
   ledgerFailover,

@@ -1,6 +1,7 @@
 /** The `quorumlog` entry point: the client APIs. */
 export type { FaultCode, Retry } from "../core/base/errors.ts";
 export { LogError, QuorumlogError } from "../core/base/errors.ts";
+export type { ErrorSummary, RecordedError } from "../core/broker/protocol/failure.ts";
 export type { AppendResult } from "../core/client/client.ts";
 export type { MemberStatus, NodeStatus } from "../core/commitlog/protocol.ts";
 export type { Commit } from "../core/events/event-calls.ts";
@@ -13,6 +14,7 @@ export { LockFault } from "../core/lock/fault.ts";
 export { jsonOutcome, Refusal } from "../core/program/json-outcome.ts";
 export type { QueueFaultCode } from "../core/queue/fault.ts";
 export { QueueFault } from "../core/queue/fault.ts";
+export type { JobCounts } from "../core/queue/group-control.ts";
 export type { Dlsn } from "../core/stream/dlsn.ts";
 export type { StreamFaultCode } from "../core/stream/fault.ts";
 export { StreamFault } from "../core/stream/fault.ts";
@@ -52,11 +54,17 @@ export type { Lock, LockClientOptions } from "./clients/locks/lock-options.ts";
 export { LogClient } from "./clients/log/log-client.ts";
 export { deadLetterTopic, QueueClient } from "./clients/queues/queue-client.ts";
 export type {
+  ClusterCallOptions,
+  CountOptions,
   CreateTopicOptions,
+  DeadLetter,
+  DeadLetterOptions,
+  FailedJob,
   Job,
   JobOptions,
   NewJob,
   QueueClientOptions,
+  RetryingJob,
   SendOptions,
   SentJob,
   StoredJob,

@@ -1,11 +1,10 @@
+import type { GroupCount } from "../../core/broker/consume/group-counts.ts";
 import { QueueClient } from "../../prod/clients/queues/queue-client.ts";
 import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
 import { clientKeys } from "../../prod/servers/broker/access/client-keys.ts";
 import { sumGroupCounts } from "../../prod/servers/broker/admin-responses.ts";
 import { readClientTls } from "../command/client-tls.ts";
-import { withSlowNotice } from "../command/slow-notice.ts";
-import { dataFields } from "../log/log-output.ts";
-import { dataText, tableText } from "./output.ts";
+import { tableText } from "./output.ts";
 import type { ClientRun } from "./run.ts";
 import type { TopicClient } from "./topic-client.ts";
 
@@ -17,20 +16,34 @@ export async function showGroups(
   client: TopicClient,
   topic: string | undefined,
 ): Promise<void> {
-  const { counts, isTruncated } = sumGroupCounts(await client.groupCounts(topic));
-  if (run.json) for (const { isStopped: stopped, ...row } of counts) await run.print({ ...row, stopped }, "");
+  const { counts, scheduled, isTruncated } = sumGroupCounts(await client.groupCounts(topic));
+  const scheduledIn = new Map(scheduled);
+  const withoutGroup = [...scheduledIn.keys()].filter((name) => !counts.some((row) => row.topic === name));
+  const rowOf = (name: string, row?: GroupCount) => ({
+    group: row?.group ?? null,
+    topic: name,
+    waiting: row?.waiting ?? null,
+    inFlight: row?.inFlight ?? null,
+    retrying: row?.retrying ?? null,
+    dead: row?.deadOfTopic ?? null,
+    scheduled: scheduled === undefined ? null : (scheduledIn.get(name) ?? 0),
+    paused: row?.isPaused ?? false,
+    stopped: row?.isStopped ?? false,
+  });
+  const rows = [
+    ...counts.map((row) => rowOf(row.topic, row)),
+    ...withoutGroup.sort().map((name) => rowOf(name)),
+  ];
+  if (run.json) for (const row of rows) await run.print(row, "");
   else {
-    const head = ["group", "topic", "waiting", "in flight", "retrying", "dead"];
-    const rows = counts.map((row) => [
-      row.group,
-      row.topic,
-      row.waiting,
-      row.inFlight,
-      row.retrying,
-      row.dead,
-    ]);
-    await run.print({}, tableText(head, rows));
+    const head = ["group", "topic", "waiting", "in flight", "retrying", "dead", "scheduled"];
+    const cells = rows.map(({ paused: _, stopped: __, ...row }) =>
+      Object.values(row).map((cell) => cell ?? "-"),
+    );
+    await run.print({}, tableText(head, cells));
   }
+  for (const group of new Set(counts.filter(({ isPaused }) => isPaused).map((row) => row.group)))
+    warn(`${group} is paused. Resume it with \`quorumlog topic resume ${group}\`.`);
   for (const row of counts.filter(({ isStopped }) => isStopped))
     warn(`${row.group} gets no new messages of ${row.topic}: it has reached maxUnacknowledgedMessages.`);
   if (!isTruncated) return;
@@ -54,26 +67,16 @@ export async function withQueueClient(
   }
 }
 
-/** `quorumlog topic dead-letters`. */
-export async function listDeadLetters(
+/** `quorumlog topic pause` and `resume`. */
+export async function setPaused(
   run: ClientRun,
   client: QueueClient,
-  group: string,
-  count: number = Number.POSITIVE_INFINITY,
+  {
+    group,
+    cluster,
+    paused,
+  }: { readonly group: string; readonly cluster: string | undefined; readonly paused: boolean },
 ): Promise<void> {
-  let left = count;
-  for await (const { id, topic, key, headers, data } of client.deadLetters(group, run.options)) {
-    const text = `${escapeControls(id)}  ${escapeControls(topic)}  ${dataText(data)}`;
-    await run.print({ id, topic, key, headers, ...dataFields(data) }, text);
-    if (--left === 0) return;
-  }
-}
-
-/** `quorumlog topic replay`. */
-export async function replayDeadLetters(run: ClientRun, client: QueueClient, group: string): Promise<void> {
-  const replayed = await withSlowNotice(
-    () => `still replaying the dead letters of ${group}`,
-    () => client.replay(group, run.options),
-  );
-  await run.print({ group, replayed }, `replayed ${replayed} dead ${replayed === 1 ? "letter" : "letters"}`);
+  await client[paused ? "pause" : "resume"](group, { ...run.options, cluster });
+  await run.print({ group, paused }, `${paused ? "paused" : "resumed"} ${group}`);
 }

@@ -30,10 +30,11 @@ import { dataFields } from "../log/log-output.ts";
 import { sendRequest, uniqueIdOf } from "../mq/messages.ts";
 import { serverList } from "./addresses.ts";
 import { appendLines, readItem } from "./append-each.ts";
+import { discardDeadLetter, listFailedJobs, replayDeadLetters, showDeadLetter } from "./failed-jobs.ts";
 import { dataText, tableText } from "./output.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 import { type Leader, TopicClient } from "./topic-client.ts";
-import { listDeadLetters, replayDeadLetters, showGroups, withQueueClient } from "./topic-groups.ts";
+import { setPaused, showGroups, withQueueClient } from "./topic-groups.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 interface CreateValues {
@@ -127,20 +128,48 @@ export function topicProgram(finish: Finish = () => undefined): Command {
     .action((topic: string, values: TailValues, command: Command) =>
       act(command, (run, client) => tail(run, client, topic, values)),
     );
-  define("groups", "Show each consumer group's waiting, in-flight, retrying and dead messages.")
+  define("groups", "Show each consumer group's waiting, in-flight, retrying, dead and scheduled messages.")
     .addArgument(new Argument("[name]", "the topic (default: all topics)").argParser(topicName))
     .action((topic: string | undefined, _, command: Command) =>
       act(command, (run, client) => showGroups(run, client, topic)),
     );
-  ofGroup("dead-letters", "List a consumer group's dead letters. Nothing is changed.")
-    .option("--count <n>", "stop after n dead letters", wholeNumber(1))
-    .action((group: string, { count }: { count?: number }, command: Command) =>
-      actOnQueue(command, (run, client) => listDeadLetters(run, client, group, count)),
+  for (const paused of [true, false])
+    ofGroup(
+      paused ? "pause" : "resume",
+      `${paused ? "Stop" : "Continue"} the deliveries to a consumer group.`,
+    )
+      .option("--cluster <name>", "the broker cluster; needed only if there are several")
+      .action((group: string, { cluster }: { cluster?: string }, command: Command) =>
+        actOnQueue(command, (run, client) => setPaused(run, client, { group, cluster, paused })),
+      );
+  ofGroup("retries", "List the messages of a topic that wait for another attempt, with their errors.")
+    .addArgument(new Argument("<name>", "the topic").argParser(topicName))
+    .option("--count <n>", "stop after n messages", wholeNumber(1))
+    .action((group: string, topic: string, { count }: { count?: number }, command: Command) =>
+      actOnQueue(command, (run, client) =>
+        listFailedJobs(run, client.retries(group, { ...run.options, topic }), count),
+      ),
     );
-  ofGroup("replay", "Return a consumer group's dead letters to its consumers.").action(
-    (group: string, _, command: Command) =>
-      actOnQueue(command, (run, client) => replayDeadLetters(run, client, group)),
-  );
+  ofGroup("dead-letters", "List a consumer group's dead letters, with their errors. Nothing is changed.")
+    .option("--count <n>", "stop after n dead letters", wholeNumber(1))
+    .option("--id <id>", "show one dead letter, with its stack and causes", property)
+    .action((group: string, { count, id }: { count?: number; id?: string }, command: Command) =>
+      actOnQueue(command, (run, client) =>
+        id === undefined
+          ? listFailedJobs(run, client.deadLetters(group, run.options), count)
+          : showDeadLetter(run, client, group, id),
+      ),
+    );
+  ofGroup("replay", "Return a consumer group's dead letters to its consumers.")
+    .option("--id <id>", "replay only this dead letter", property)
+    .action((group: string, { id }: { id?: string }, command: Command) =>
+      actOnQueue(command, (run, client) => replayDeadLetters(run, client, group, id)),
+    );
+  ofGroup("discard", "Give up one of a consumer group's dead letters.")
+    .requiredOption("--id <id>", "the dead letter", property)
+    .action((group: string, { id }: { id: string }, command: Command) =>
+      actOnQueue(command, (run, client) => discardDeadLetter(run, client, group, id)),
+    );
   named("delete", "Delete a topic with all its messages.")
     .option("-y, --yes", "do not ask for confirmation")
     .action((topic: string, _, command: Command) =>

@@ -24,6 +24,7 @@ import { PullRedirects } from "./consume/pull-redirects.ts";
 import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
 import { RetryExchange } from "./consume/retry-exchange.ts";
+import { listRetries } from "./consume/retry-listing.ts";
 import { type StoppedGroup, StoppedGroups } from "./consume/stopped-groups.ts";
 import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
@@ -52,6 +53,7 @@ import { type BrokerGroup, BrokerLog, type LegacyLog } from "./raft-log.ts";
 import { type RetentionReport, retentionReportOf } from "./retention/retention-report.ts";
 import type { BrokerState } from "./state/broker-state.ts";
 import { deleteTopicEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
+import { respondAfter } from "./steps.ts";
 import { TransactionChecks } from "./transactions/transaction-checks.ts";
 import { Transactions } from "./transactions/transactions.ts";
 
@@ -302,11 +304,18 @@ export class Broker {
     return this.isServing ? retentionReportOf(this.context, this.leaderWork.carrier) : undefined;
   }
 
-  /** @param topic if omitted, all topics. Only the leader's counts are current. */
-  groupCounts(topic?: string): GroupCounts {
-    const { state, clock, consumerSettings } = this.context;
+  /** Of all topics and groups, unless one is named. Only the leader's counts are current. */
+  groupCounts(topic?: string, group?: string): GroupCounts {
+    const { state, clock, consumerSettings, groups } = this.context;
+    const isPaused = (name: string): boolean => !groups.setting(name, "consumeEnable");
     const nowMs = Math.floor(clock.wall() / millisecond);
-    return groupCountsOf(state, { nowMs, unacknowledgedMax: consumerSettings.unacknowledgedMax, topic });
+    return groupCountsOf(state, {
+      nowMs,
+      unacknowledgedMax: consumerSettings.unacknowledgedMax,
+      isPaused,
+      topic,
+      group,
+    });
   }
 
   /** Empty unless this broker is the leader, whose limit applies. */
@@ -471,9 +480,15 @@ export class Broker {
       case requests.ackMessages:
         return this.pops.acknowledgeAll(fields, reply);
       case requests.replayDeadLetter:
-        return this.deadLetters.replay(fields, reply);
+        return this.deadLetters.replayPopped(fields, reply);
+      case requests.resolveDeadLetter:
+        return this.deadLetters.resolve(fields, reply);
+      case requests.getDeadLetterStates:
+        return this.deadLetters.states(fields, reply);
+      case requests.listRetries:
+        return respondAfter(reply, listRetries(this.context, fields, reply));
       case requests.getGroupCounts:
-        return reply({ body: toJson(this.groupCounts(fields["topic"])) });
+        return reply({ body: toJson(this.groupCounts(fields["topic"], fields["consumerGroup"])) });
       case requests.endTransaction:
         return this.transactions.end(fields, reply);
       case requests.pollTransactionChecks:

@@ -25,6 +25,12 @@ export const tooManyTopics: RemotingResponse = refuse(
   "cannot create the topic: this broker group has reached its limit of topics; delete unused ones",
 );
 
+export const needsFormatFive = (what: string): RemotingResponse =>
+  refuse(
+    responseCodes.unknownRequest,
+    `${what} needs every member of the broker group to run this version, without compatibleWith`,
+  );
+
 export const noTopic = (topic: string): RemotingResponse =>
   refuse(responseCodes.noTopic, `topic ${topic.slice(0, 255)} does not exist`);
 

@@ -5,6 +5,8 @@ import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 /** The error codes of a queue. */
 export type QueueFaultCode =
   | "no-such-topic"
+  /** The group has no dead letter with the id. */
+  | "no-such-job"
   /** An argument is invalid, or a job exceeds a limit. */
   | "bad-arguments"
   /** The client's certificate or account, or the topic's permission, does not allow the call. */
@@ -17,7 +19,7 @@ export type QueueFaultCode =
   | "unavailable"
   /** A request was sent, and its response did not arrive in time. The call may or may not have taken effect. */
   | "outcome-unknown"
-  /** The call's `timeoutMs` has passed. It had no effect. */
+  /** The call's `timeoutMs` has passed, and it had no effect. Or a handler has exceeded its worker's `timeoutMs`. */
   | "timeout"
   /** The call's signal was aborted. It had no effect. */
   | "cancelled"
@@ -29,6 +31,7 @@ export type QueueFaultCode =
 
 const retries: { readonly [code in QueueFaultCode]: Retry } = {
   "no-such-topic": "never",
+  "no-such-job": "never",
   "bad-arguments": "never",
   "not-authorised": "never",
   unsupported: "never",

@@ -4,10 +4,12 @@ import type { AbandonRequest } from "../broker/client/remoting-links.ts";
 import type { TopicRoute } from "../broker/client/topic-route.ts";
 import { popMessagesMax } from "../broker/consume/pop-sizes.ts";
 import { requests, responseCodes } from "../broker/protocol/codes.ts";
+import type { Failure } from "../broker/protocol/failure.ts";
 import { decodeMessages, type StoredMessage } from "../broker/protocol/message.ts";
 import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
 import type { Timer } from "../io/clock.ts";
 import { QueueFault, refusalOf, remarkOf } from "./fault.ts";
+import { startGroupAt } from "./group-start.ts";
 import type { LeaseTerms } from "./lease.ts";
 import type { Attempt } from "./topic-leaders.ts";
 
@@ -16,6 +18,8 @@ export interface Popped {
   readonly brokerGroup: string;
   readonly receipt: string;
   readonly message: StoredMessage;
+  /** Of an earlier delivery. */
+  readonly failure: Failure | undefined;
 }
 
 export interface FetchEvents {
@@ -51,7 +55,13 @@ const headStart: Micros = 100 * millisecond;
 
 export function poppedIn(brokerGroup: string, { fields, body }: RemotingCommand): readonly Popped[] {
   const receipts = (fields["receipts"] ?? "").split(" ");
-  return decodeMessages(body).map((message, at) => ({ brokerGroup, receipt: receipts[at] ?? "", message }));
+  const failures = JSON.parse(fields["failures"] ?? "[]") as readonly (Failure | null)[];
+  return decodeMessages(body).map((message, at) => ({
+    brokerGroup,
+    receipt: receipts[at] ?? "",
+    message,
+    failure: failures[at] ?? undefined,
+  }));
 }
 
 /** Keeps pops waiting at the broker groups of a topic, for as many jobs as a worker can start. */
@@ -71,6 +81,8 @@ export class Fetcher {
   private headStartTimer: Timer | undefined;
   /** For the groups without an id, whether they are known to serve workers. False while they are being asked. */
   private readonly verified = new Map<string, boolean>();
+  /** The same for whether the consumer group has its start there. Empty without `startAt`. */
+  private readonly started = new Map<string, boolean>();
 
   /**
    * @param deliveriesMax after this many, the broker makes a job a dead letter.
@@ -94,7 +106,7 @@ export class Fetcher {
     const routes = this.nextRoutes();
     const share = Math.ceil(wanted / routes.length);
     for (const route of routes) {
-      if (!this.servesWorkers(route)) continue;
+      if (!this.servesWorkers(route) || !this.hasStarted(route)) continue;
       const waiting = [...this.pops].filter((pop) => pop.route.name === route.name);
       const popsMax = this.backlogged.has(route.name) ? popsPerGroupMax : 1;
       let left = waiting.reduce((rest, { count }) => rest - count, share);
@@ -151,6 +163,26 @@ export class Fetcher {
     return false;
   }
 
+  private hasStarted({ name }: TopicRoute): boolean {
+    const { startAt } = this.terms;
+    const known = startAt === undefined || this.started.get(name);
+    if (known !== undefined) return known;
+    this.started.set(name, false);
+    runSteps(this.start(name, startAt as Micros));
+    return false;
+  }
+
+  private *start(name: string, startAt: Micros): Task<void> {
+    const response = yield* startGroupAt(this.terms, name, startAt);
+    if (response === undefined) return;
+    if (response.code === responseCodes.success) this.started.set(name, true);
+    else {
+      this.started.delete(name);
+      this.failed(name, response);
+    }
+    this.events.ready();
+  }
+
   private pop(route: TopicRoute, count: number): void {
     const { clock, leaders, topic, group, leaseMs } = this.terms;
     const sentAt = clock.monotonic();
@@ -164,6 +196,7 @@ export class Fetcher {
       longPollTime: String(pollTime / millisecond),
       popId: this.newPopId(),
       awaitResume: "true",
+      reportsErrors: "true",
     };
     const pop: Pop = { route, count, fields, abandon: undefined, withdrawal: undefined };
     this.pops.add(pop);

@@ -4,6 +4,7 @@ import { utf8 } from "../base/utf8.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../broker/limits.ts";
 import { delayMsMax } from "../broker/produce/delay.ts";
 import { isSystemProperty, propertyNames } from "../broker/protocol/codes.ts";
+import { type Failure, failureShape, parsed } from "../broker/protocol/failure.ts";
 import { joinProperties, messageId, propertiesOf, type StoredMessage } from "../broker/protocol/message.ts";
 import { bytesOf } from "../broker/protocol/shapes.ts";
 import { originalTopicOf } from "../broker/state/origins.ts";
@@ -26,6 +27,8 @@ export interface StoredJob {
   readonly topic: string;
   readonly key: string | undefined;
   readonly headers: Headers;
+  /** Of a retry or a dead letter whose consumer has reported an error. */
+  readonly failure?: Failure | undefined;
   /** Its body may be compressed, and is a view into the response. */
   readonly message: StoredMessage;
 }
@@ -54,7 +57,7 @@ export function encodeJob(id: string, { data, key, delayMs = 0, headers = {} }: 
   if (data.length > bodyBytesMax)
     throw invalid(`the job has ${data.length} bytes; the limit is ${bodyBytesMax}`);
   if (!(delayMs >= 0 && delayMs <= delayMsMax))
-    throw invalid(`delayMs is ${delayMs}; allowed: 0 to ${delayMsMax} (3 days)`);
+    throw invalid(`delayMs is ${delayMs}; allowed: 0 to ${delayMsMax} (366 days)`);
   const entries = Object.entries(headers);
   for (const [name, value] of entries) {
     if (name === "") throw invalid("a header has an empty name");
@@ -97,7 +100,8 @@ export function encodeBatch(jobs: readonly EncodedJob[]): Uint8Array {
   return body;
 }
 
-export function jobOf(message: StoredMessage): StoredJob {
+/** @param failure of an earlier delivery. By default, that which a dead letter records. */
+export function jobOf(message: StoredMessage, failure?: Failure): StoredJob {
   const properties = propertiesOf(message.properties);
   const { uniqueId, originId, messageGroup } = propertyNames;
   return {
@@ -108,6 +112,7 @@ export function jobOf(message: StoredMessage): StoredJob {
     topic: originalTopicOf(message) ?? message.topic,
     key: properties.get(messageGroup),
     headers: Object.fromEntries([...properties].filter(([name]) => isHeader(name))),
+    failure: failure ?? parsed(properties.get(propertyNames.failure), failureShape),
     message,
   };
 }

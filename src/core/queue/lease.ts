@@ -14,6 +14,8 @@ export interface LeaseTerms {
   readonly topic: string;
   readonly group: string;
   readonly leaseMs: number;
+  /** If the group is new, it skips the jobs from before this time on the monotonic clock. */
+  readonly startAt?: Micros | undefined;
 }
 
 /** A lease is renewed this many times in its duration, so that it outlasts a failover. */

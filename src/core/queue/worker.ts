@@ -2,6 +2,7 @@ import { LinkedQueue } from "../base/linked-queue.ts";
 import { forEachConcurrently, runSteps, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import { deadLetterTopicOf, requests, responseCodes } from "../broker/protocol/codes.ts";
+import type { RecordedError } from "../broker/protocol/failure.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import type { Timer } from "../io/clock.ts";
 import { Acknowledger } from "./acknowledger.ts";
@@ -18,11 +19,14 @@ export interface WorkerSettings {
   /** A job that fails at this attempt, or a later one, becomes a dead letter. */
   readonly attempts: number;
   readonly leaseMs: number;
+  /** Where a new group begins; by default at the oldest job. */
+  readonly from?: "start" | "end" | undefined;
 }
 
 /** How a handler has ended. A job that was `refused` becomes a dead letter at once. */
 export type JobResult =
-  { readonly kind: "completed" } | { readonly kind: "failed" | "refused"; readonly backoffMs: number };
+  | { readonly kind: "completed" }
+  | { readonly kind: "failed" | "refused"; readonly backoffMs: number; readonly error?: RecordedError };
 
 export interface WorkerEvents {
   /**
@@ -104,7 +108,8 @@ export class Worker {
     this.settings = settings;
     this.events = events;
     this.leaders = new TopicLeaders(context, topic, () => this.advance());
-    this.terms = { clock: context.clock, leaders: this.leaders, topic, group, leaseMs };
+    const startAt = settings.from === "end" ? context.clock.monotonic() : undefined;
+    this.terms = { clock: context.clock, leaders: this.leaders, topic, group, leaseMs, startAt };
     this.acknowledger = new Acknowledger(this.terms);
     this.fetcher = new Fetcher(this.terms, attempts + spareDeliveries, newPopId, {
       popped: (deliveries, sentAt) => this.receive(deliveries, sentAt),
@@ -153,10 +158,10 @@ export class Worker {
 
   private receive(deliveries: readonly Popped[], sentAt: Micros): void {
     if (this.state === "ended") return;
-    for (const { brokerGroup, receipt, message } of deliveries) {
+    for (const { brokerGroup, receipt, message, failure } of deliveries) {
       const lease = new Lease(this.terms, brokerGroup, receipt, sentAt);
       const isSuspect = lease.attempt > this.settings.attempts + 1;
-      (isSuspect ? this.suspects : this.waiting).push({ job: jobOf(message), lease });
+      (isSuspect ? this.suspects : this.waiting).push({ job: jobOf(message, failure), lease });
     }
     if (this.state === "working") this.startHandlers();
     else this.handBack();
@@ -321,14 +326,15 @@ export class Worker {
     if (result.kind === "completed") return this.report(held, yield* this.acknowledge(lease));
     // The handler has probably failed because of its signal, which is no fault of the job.
     if (wasLost) return;
+    const report = result.error === undefined ? {} : { error: JSON.stringify(result.error) };
     const isLast = result.kind === "refused" || lease.attempt >= attempts;
     // The copy of a group's own dead letter would be delivered again, and copied in turn.
     if (isLast && topic !== deadLetterTopicOf(group)) {
-      const response = yield* lease.settle(requests.sendMessageBack);
+      const response = yield* lease.settle(requests.sendMessageBack, report);
       if (response === undefined || isFinal(response.code)) return this.report(held, response);
       this.warn(job, `it cannot become a dead letter, and is retried: ${remarkOf(response)}`);
     }
-    const retry = { invisibleTime: String(result.backoffMs), retry: "true" };
+    const retry = { invisibleTime: String(result.backoffMs), retry: "true", ...report };
     this.report(held, yield* lease.settle(requests.changeInvisibleTime, retry));
   }
 

@@ -436,6 +436,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "On a slow link, a queue client wastes no delivery, and knows the outcome of most sends.",
   },
+  "queue-repair": {
+    subject: "service",
+    sentence: "A failed job records its error, and an operator's replay, discard or pause takes effect once.",
+  },
   "queue-retention": {
     subject: "service",
     sentence: "Without a limit, no job expires before every group has finished it.",

@@ -83,6 +83,14 @@ const brokerSamples: readonly Sample[] = [
   [requests.withdrawPop, { fields: { ...receipt, popId: "1" } }],
   [requests.changeInvisibleTime, { fields: { ...receipt, retry: "true" } }],
   [requests.replayDeadLetter, { fields: receipt }],
+  [
+    requests.resolveDeadLetter,
+    { fields: { ...receipt, topic: "%DLQ%g", queueId: "0", offset: "9", resolution: "discarded" } },
+  ],
+  [requests.getDeadLetterStates, { fields: { ...receipt, topic: "%DLQ%g", queueId: "0", offsets: "0 1" } }],
+  [requests.listRetries, { fields: { ...receipt, cursor: "0:0:0" } }],
+  [requests.startGroup, { fields: { ...receipt, consumerGroup: "late", timestamp: "5" } }],
+  [requests.changeInvisibleTime, { fields: { ...receipt, error: '{"name":"E","message":"m","causes":[]}' } }],
   [requests.getGroupCounts, { fields: receipt }],
   [requests.changeInvisibleTime, { fields: { ...receipt, parkedFor: "c", attemptId: "a" } }],
   [requests.listParkedLeases, { fields: { ...receipt, parkedFor: "c" } }],
@@ -174,6 +182,7 @@ const refusals = new Map<number, number>([
   [requests.sendReplyV2, responseCodes.systemError],
   [requests.endTransaction, responseCodes.notFound],
   [requests.replayDeadLetter, responseCodes.illegalMessage],
+  [requests.resolveDeadLetter, responseCodes.staleReceipt],
   [requests.pollTransactionChecks, responseCodes.pullNotFound],
 ]);
 

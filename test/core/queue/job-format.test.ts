@@ -25,7 +25,7 @@ describe("a job", () => {
         const broker = new InProcessBroker();
         const body = encodeBatch(jobs.map((one, at) => encodeJob(`id${at}`, one)));
         expect(broker.ask(requests.sendBatch, { b: "t", c: "TBW102", e: "0" }, body).code).to.equal(0);
-        const stored = broker.pull("t").map(jobOf);
+        const stored = broker.pull("t").map((message) => jobOf(message));
         expect(
           stored.map(({ id, key, headers, message }) => [
             id,

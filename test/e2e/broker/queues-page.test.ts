@@ -49,14 +49,14 @@ describe("e2e: docs/QUEUES.md", function () {
 
   it("has a worker that refuses the job, and exits after SIGTERM", async () => {
     const running = start(validator);
-    await running.prints(/failed at attempt 1: unknown recipient ada@example.com/);
+    await running.prints(/failed at attempt 1: Refusal: unknown recipient ada@example.com/);
     running.child.kill("SIGTERM");
     expect((await running.exit).code).to.equal(0);
   });
 
   it("lists and replays the dead letter, once", async () => {
     expect((await start(replay).exit).output).to.match(
-      /^emails [0-9A-F]{32} {"to":"ada@example.com"}\nreplayed 1\n$/,
+      /^emails [0-9A-F]{32} 1 unknown recipient ada@example.com\nreplayed 1\n$/,
     );
     expect(await start(replay).exit).to.deep.equal({ code: 0, output: "replayed 0\n" });
   });

@@ -98,22 +98,26 @@ describe("e2e: the commands, console and metrics of consumer groups", function (
     await client.send("sms", "fine");
     await work("sms", "workers", 1, () => undefined);
     for (let job = 0; job < 5; job++) await client.send("mail", "waits");
+    await client.send("mail", "tomorrow", { delayMs: 86_400_000 });
   });
   after(() => processes.dispose());
 
-  it("sums the counts over the broker groups, and counts each dead letter once", async () => {
-    const counts = { group: "workers", inFlight: 0, dead: 2, stopped: false };
+  it("sums the counts over the broker groups, and counts each dead letter for its topic", async () => {
+    const counts = { group: "workers", inFlight: 0, scheduled: 1, paused: false, stopped: false };
     expect(await rowsOf("groups")).to.deep.equal([
-      { ...counts, topic: "mail", waiting: 5, retrying: 1 },
-      { ...counts, topic: "sms", waiting: 0, retrying: 0 },
+      { ...counts, topic: "mail", waiting: 5, retrying: 1, dead: 2 },
+      { ...counts, topic: "sms", waiting: 0, retrying: 0, dead: 0, scheduled: 0 },
     ]);
     expect((await topic("groups mail")).stdout).to.equal(
-      "group\ttopic\twaiting\tin flight\tretrying\tdead\nworkers\tmail\t5\t0\t1\t2\n",
+      "group\ttopic\twaiting\tin flight\tretrying\tdead\tscheduled\nworkers\tmail\t5\t0\t1\t2\t1\n",
     );
     const messages = (state) =>
       metric(`consumer_messages{consumer_group="workers",topic="mail",state="${state}"}`);
     expect(await Promise.all(["waiting", "in-flight", "retrying"].map(messages))).to.deep.equal([5, 0, 1]);
     expect(await metric('dead_letters{consumer_group="workers"}')).to.equal(2);
+    expect(await metric('scheduled_messages{topic="mail"}')).to.equal(1);
+    const total = { waiting: 5, inFlight: 0, retrying: 1, scheduled: 1, dead: 2, isPaused: false };
+    expect(await client.counts("workers")).to.deep.equal(total);
   });
 
   it("shows the counts in the console", async () => {
@@ -127,9 +131,11 @@ describe("e2e: the commands, console and metrics of consumer groups", function (
   it("lists dead letters with their topic, and escapes their data", async () => {
     expect((await topic("dead-letters workers")).stdout.trimEnd().split("\n"))
       .to.have.length(2)
-      .and.to.include(`${ids.get("dead")}  mail  dead`)
+      .and.to.include(`${ids.get("dead")}  mail  dead  1 attempt  Refusal: refused`)
       .and.not.to.match(/\p{Cc}/u);
-    expect(await rowsOf("dead-letters workers")).to.have.deep.members(
+    const rows = await rowsOf("dead-letters workers");
+    expect(rows[0]).to.nested.include({ attempts: 1, "error.message": "refused" }).and.include.keys("diedAt");
+    expect(rows.map(({ id, topic, headers, data }) => ({ id, topic, headers, data }))).to.have.deep.members(
       [hostile, "dead"].map((data) => ({ id: ids.get(data), topic: "mail", headers: { to: "a" }, data })),
     );
     expect(await rowsOf("dead-letters workers --count 1")).to.have.length(1);
@@ -143,7 +149,13 @@ describe("e2e: the commands, console and metrics of consumer groups", function (
     expect((await topic("replay a.b")).code).to.equal(64);
     expect(await topic("groups missing")).to.include({ code: 1, stdout: "" });
     const stranger = { ROCKETMQ_ACCESS_KEY: "stranger", ROCKETMQ_SECRET_KEY: "secret-of-stranger" };
-    for (const args of ["groups mail", "dead-letters workers", "replay workers"]) {
+    for (const args of [
+      "groups mail",
+      "dead-letters workers",
+      "replay workers",
+      "pause workers",
+      "retries workers mail",
+    ]) {
       const { code, stdout, stderr } = await topic(args, stranger);
       expect([code, stdout, stderr.split("\n")[0]]).to.deep.equal([
         1,

@@ -51,6 +51,11 @@ const consumer: Access = (request) => [
   ...subscriber(request),
 ];
 
+const counts: Access = (request) => {
+  if (request.fields["topic"] !== undefined) return subscriber(request);
+  return (request.fields["consumerGroup"] === undefined ? adminOnly : member)(request);
+};
+
 /** The key is `TOPIC` or `TOPIC@GROUP`, except for the figures of the whole broker. */
 const statistics: Access = ({ fields: { statsName = "", statsKey = "" } }) => {
   const [topic = "", ...groups] = statsKey.split("@");
@@ -100,10 +105,11 @@ const accessByCode: ReadonlyMap<number, Access> = new Map([
   [requests.changeInvisibleTime, consumer],
   [requests.withdrawPop, consumer],
   [requests.replayDeadLetter, consumer],
-  [
-    requests.getGroupCounts,
-    (request) => (request.fields["topic"] === undefined ? adminOnly : subscriber)(request),
-  ],
+  [requests.resolveDeadLetter, consumer],
+  [requests.getDeadLetterStates, consumer],
+  [requests.listRetries, consumer],
+  [requests.startGroup, consumer],
+  [requests.getGroupCounts, counts],
   [requests.listParkedLeases, consumer],
   [
     requests.sendMessageBack,

@@ -7,9 +7,11 @@ import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { groupName, receiptFields } from "../protocol/request-rules.ts";
 import { topicEntry, topicWithDefaults } from "../state/entries.ts";
+import { respondAfter } from "../steps.ts";
 import { isBroadcasting } from "./clients.ts";
 import { noGroup } from "./consumer-groups.ts";
 import { ConsumerOffsets } from "./consumer-offsets.ts";
+import { startGroup } from "./group-starts.ts";
 import { OffsetResets } from "./offset-resets.ts";
 import { pauseOf } from "./read-pause.ts";
 import { StalePositions } from "./stale-positions.ts";
@@ -79,6 +81,7 @@ export class ConsumerGroups {
       case requests.popMessage:
       case requests.updateConsumerOffset:
       case requests.sendMessageBack:
+      case requests.startGroup:
         return this.consume(connection, request, reply);
       default:
         return false;
@@ -106,6 +109,9 @@ export class ConsumerGroups {
       case requests.sendMessageBack:
         // As in RocketMQ, a group without retry queues discards the messages that it fails to process.
         return isRetry && groups.setting(group, "retryQueueNums") === 0 && respond({});
+      case requests.startGroup:
+        respondAfter(reply, startGroup(this.context, fields, reply));
+        return true;
       case requests.popMessage:
         // `Pops` takes nothing for a paused group, so such a pop waits until the group is resumed.
         if (fields["awaitResume"] === "true" && !groups.setting(group, "consumeEnable")) return false;
@@ -139,7 +145,7 @@ export class ConsumerGroups {
       ...refuse(responseCodes.forbidden, why),
       fields: { paused: "true" },
     });
-    const pause = pauseOf(this.context, { group, topic });
+    const pause = pauseOf(this.context, { group, topic, isRepair: fields["isRepair"] === "true" });
     if (pause !== undefined) return forbid(pause);
     if (!groups.setting(group, "consumeBroadcastEnable") && isBroadcasting(clients.on(connection), group))
       return forbid(`the group ${group} has consumeBroadcastEnable=false`);

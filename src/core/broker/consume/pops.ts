@@ -24,6 +24,7 @@ import { retains } from "../state/queues.ts";
 import type { Take } from "../state/takes.ts";
 import { respondAfter } from "../steps.ts";
 import { everything, type Filter, filterOf, matches } from "./filter.ts";
+import { deathByExhaustion, failuresField, reportIn } from "./pop-failures.ts";
 import { type PopPlan, type PopSearch, planTake } from "./pop-planner.ts";
 import { PopSizes, popMessagesMax } from "./pop-sizes.ts";
 import { PopSurplus } from "./pop-surplus.ts";
@@ -44,6 +45,10 @@ interface PendingPop {
   readonly filter: Filter;
   /** Takes precedence over the `retryMaxTimes` of its group. */
   readonly retriesMax: number | undefined;
+  /** Whether its consumer reports the errors of its handlers, and receives them with a retry. */
+  readonly reportsErrors: boolean;
+  /** As for `pauseOf`. */
+  readonly isRepair: boolean;
   readonly until: Micros;
   readonly reply: Reply;
   /** By which its client can withdraw it. */
@@ -137,6 +142,7 @@ export class Pops {
           until: this.now + invisibleMs,
           ...(hasFailed && { hasFailed }),
           ...(parking && { parking }),
+          ...reportIn(this.context.state, fields, this.now),
         },
         reply,
       );
@@ -163,6 +169,8 @@ export class Pops {
         reply(response);
       }, reply),
       id: popId,
+      reportsErrors: fields["reportsErrors"] === "true",
+      isRepair: fields["isRepair"] === "true",
       isEnded: false,
     };
     siblings.add(pending);
@@ -432,7 +440,7 @@ export class Pops {
       this.addSurplus(pending, surplus);
       for (const receipt of receipts.slice(messages.length))
         this.settleOrExtend({ ...receipt, until: this.now }, () => undefined);
-      const delivered: (OutgoingMessage & { readonly receipt: string })[] = [];
+      const delivered: (OutgoingMessage & { readonly receipt: string; readonly source: Receipt })[] = [];
       let denied: RemotingResponse | undefined;
       for (const [at, receipt] of receipts.entries()) {
         const message = messages[at];
@@ -449,6 +457,7 @@ export class Pops {
         if (this.shouldDeliver(pending, receipt, message, id))
           delivered.push({
             receipt: texts[at] as string,
+            source: receipt,
             message: popped,
             queueOffset: shown[at] as number,
             commitLogOffset: id,
@@ -459,7 +468,16 @@ export class Pops {
         return messages.includes(undefined) ? this.rest(pending) : this.serve(pending);
       const body = joinMessages(delivered);
       this.context.statistics.got(topic, group, delivered.length, body.length);
-      pending.reply({ fields: { receipts: delivered.map(({ receipt }) => receipt).join(" ") }, body });
+      const failures =
+        pending.reportsErrors &&
+        failuresField(
+          state,
+          delivered.map(({ source }) => source),
+        );
+      pending.reply({
+        fields: { receipts: delivered.map(({ receipt }) => receipt).join(" "), ...failures },
+        body,
+      });
     });
   }
 
@@ -468,7 +486,7 @@ export class Pops {
    * out of retries.
    */
   private shouldDeliver(
-    { group, topic, filter, retriesMax }: PendingPop,
+    { group, topic, filter, retriesMax, reportsErrors }: PendingPop,
     receipt: Receipt,
     message: Uint8Array,
     commitLogOffset: number,
@@ -482,12 +500,14 @@ export class Pops {
       return true;
     // Its copy would be delivered to this group again, and copied in turn.
     if (topic === deadLetterTopicOf(group)) return true;
+    const death = deathByExhaustion(this.context.state, receipt, { reportsErrors, now: this.now });
     // A message that cannot become a dead letter is still delivered, or it would block its message group
     // forever.
     return (
       this.sends.sendToDeadLetter(
         { ...decodeMessage(message), commitLogOffset },
         receipt,
+        death,
         () => undefined,
       ) !== undefined
     );

@@ -16,7 +16,7 @@ export const delayOfRetry = (levelsMs: readonly number[], reconsumed: number): n
   delayOfLevel(levelsMs, 3 + reconsumed);
 
 /** The longest delay of a message. */
-export const delayMsMax: number = 3 * 24 * 60 * minute;
+export const delayMsMax: number = 366 * 24 * 60 * minute;
 
 /** The properties that can delay a message. */
 export const delayPropertyNames: readonly string[] = [

@@ -22,6 +22,7 @@ import {
   retryTopicOf,
   sysFlags,
 } from "../protocol/codes.ts";
+import { type Failure, failureJson } from "../protocol/failure.ts";
 import {
   decodeMessage,
   type Host,
@@ -36,7 +37,7 @@ import {
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { groupName, shortSendNames } from "../protocol/request-rules.ts";
-import { InvalidRequest, text } from "../protocol/shapes.ts";
+import { bytesOf, InvalidRequest, text } from "../protocol/shapes.ts";
 import type { Applied } from "../raft-log.ts";
 import type { Receipt } from "../state/deliveries.ts";
 import {
@@ -92,6 +93,13 @@ const misplaced = refuse(
   responseCodes.notServing,
   "the message was not stored, because the topic's number of queues has just changed; send it again",
 );
+
+/** What a retry or a dead letter records. */
+export interface Death {
+  /** The deliveries that the message has had. */
+  readonly attempts: number;
+  readonly failure?: Failure | undefined;
+}
 
 interface Part {
   readonly flag: number;
@@ -346,23 +354,30 @@ export class Sends {
   sendToDeadLetter(
     message: StoredMessage,
     settles: Receipt,
+    death: Death,
     done: (answer: RemotingResponse) => void,
   ): RemotingResponse | undefined {
-    return this.republish(message, deadLetterTopicOf(settles.group), { settles }, done);
+    return this.republish(message, deadLetterTopicOf(settles.group), { settles }, done, death);
   }
 
   /** As `sendToDeadLetter`, in the other direction: the dead letter becomes a retry without any attempt. */
   replay(
     message: StoredMessage,
-    settles: Receipt,
+    group: string,
+    note: MessageNote,
     done: (answer: RemotingResponse) => void,
   ): RemotingResponse | undefined {
-    return this.republish(message, retryTopicOf(settles.group), { settles }, done, 0);
+    return this.republish(message, retryTopicOf(group), note, done, { attempts: 0 });
   }
 
   /** The entry that moves a popped message to its group's retry topic; undefined if that is impossible. */
   retryEntry(message: StoredMessage, settles: Receipt): Uint8Array | undefined {
-    const entry = this.copyEntry(message, retryTopicOf(settles.group), { settles }, settles.attempt);
+    const entry = this.copyEntry(
+      message,
+      retryTopicOf(settles.group),
+      { settles },
+      { attempts: settles.attempt },
+    );
     return entry instanceof Uint8Array ? entry : undefined;
   }
 
@@ -370,7 +385,7 @@ export class Sends {
     message: StoredMessage,
     topic: string,
     note: MessageNote,
-    reconsumed: number,
+    { attempts, failure }: Death,
   ): Uint8Array | RemotingResponse {
     if (!this.context.state.admitsTopic(topic)) return tooManyTopics;
     const { retryTopic, originId, delayLevel } = propertyNames;
@@ -381,17 +396,21 @@ export class Sends {
     if (!properties.has(originId))
       properties.set(originId, messageId(message.storeHost, message.commitLogOffset));
     properties.delete(delayLevel);
+    properties.delete(propertyNames.failure);
     const { readQueues = 1, writeQueues = 1 } = this.context.state.topics.get(topic) ?? {};
     const next: NewMessage = {
       ...message,
       topic,
       queue: note.due === undefined ? 0 : message.commitLogOffset % Math.min(readQueues, writeQueues),
       properties: joinProperties(properties),
-      reconsumed,
+      reconsumed: attempts,
       storedAt: this.now,
       storeHost: this.context.address,
     };
-    const entry = messageEntry(next, { ...noteFor(properties), queues: 1, ...note });
+    const fullNote = { ...noteFor(properties), queues: 1, ...note };
+    const plain = messageEntry(next, fullNote);
+    const entry =
+      failure === undefined ? plain : (withFailure(next, fullNote, failure, plain.length) ?? plain);
     // Only a message from a legacy master or an earlier version can be this large.
     if (entry.length > entryBodyBytesMax)
       return refuse(responseCodes.illegalMessage, `the message is too large to be copied to ${topic}`);
@@ -408,9 +427,9 @@ export class Sends {
     topic: string,
     note: MessageNote,
     done: (answer: RemotingResponse) => void,
-    reconsumed: number = message.reconsumed + 1,
+    death: Death = { attempts: message.reconsumed + 1 },
   ): RemotingResponse | undefined {
-    const entry = this.copyEntry(message, topic, note, reconsumed);
+    const entry = this.copyEntry(message, topic, note, death);
     if (!(entry instanceof Uint8Array)) return entry;
     this.context.log.append([entry], (refusal, [applied]) => {
       if (refusal !== undefined) return done(refusal);
@@ -427,6 +446,22 @@ export class Sends {
     });
     return undefined;
   }
+}
+
+/** The failure gets the space that the message leaves, so that it displaces nothing. @returns undefined if there is none. */
+function withFailure(
+  message: NewMessage,
+  note: MessageNote,
+  failure: Failure,
+  entryBytes: number,
+): Uint8Array | undefined {
+  const head = `\u0002${propertyNames.failure}\u0001`;
+  // A copy for retention has a longer note.
+  const free = Math.min(propertiesBytesMax - bytesOf(message.properties), messageEntryBytesMax - entryBytes);
+  const json = failureJson(failure, free - head.length);
+  return json === undefined
+    ? undefined
+    : messageEntry({ ...message, properties: message.properties + head + json }, note);
 }
 
 const orderOf = (properties: string): number =>

@@ -94,6 +94,14 @@ export const requests = {
   getGroupCounts: 290_051,
   /** Not RocketMQ's: acknowledges several messages in one entry. */
   ackMessages: 290_052,
+  /** Not RocketMQ's: replays or discards the dead letter at an offset. */
+  resolveDeadLetter: 290_060,
+  /** Not RocketMQ's: whether the messages at some offsets are still dead letters. */
+  getDeadLetterStates: 290_061,
+  /** Not RocketMQ's: the popped messages that wait for another attempt, with their errors. */
+  listRetries: 290_062,
+  /** Not RocketMQ's: lets a group without progress start at a time. */
+  startGroup: 290_063,
 } as const;
 
 export const responseCodes = {
@@ -177,6 +185,8 @@ export const propertyNames = {
   /** On a retried message: its original topic and id. */
   retryTopic: "RETRY_TOPIC",
   originId: "ORIGIN_MESSAGE_ID",
+  /** Not RocketMQ's: on a dead letter, its `Failure` as JSON. */
+  failure: "QUORUMLOG_FAILURE",
   /**
    * On a message that waits in a RocketMQ system topic: its destination and, for timer messages, its due
    * time.

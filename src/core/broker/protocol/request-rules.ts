@@ -9,6 +9,7 @@ import {
   receiptsMax,
 } from "../limits.ts";
 import { isGroupName, requests, responseCodes, topicNameRule } from "./codes.ts";
+import { errorField } from "./failure.ts";
 import { decimal, matching, optional, record, type Shape, text } from "./shapes.ts";
 
 /** What a request must satisfy before its handler sees it. A request without a rule reaches no handler. */
@@ -65,11 +66,25 @@ const receipt = {
   // See `ParkedLeases`.
   parkedFor: optional(name),
   attemptId: optional(name),
+  error: errorField,
 };
 const receipts = matching((value) => {
   const all = value.split(" ", receiptsMax + 1);
   return all.length <= receiptsMax && all.every(isReceipt);
 }, `1 to ${receiptsMax} receipts, separated by spaces`);
+const offsets = matching(
+  (value) => value.length <= 17 * receiptsMax && /^\d{1,16}( \d{1,16})*$/.test(value),
+  "offsets, separated by spaces",
+);
+const subscription = { consumerGroup: groupName, topic: name };
+const resolution = matching(
+  (value) => value === "replayed" || value === "discarded",
+  "replayed or discarded",
+);
+const cursor = matching(
+  (value) => /^[01]:\d{1,5}:\d{1,15}$/.test(value),
+  "the cursor of an earlier response",
+);
 export const receiptFields: Shape<unknown> = record(receipt);
 
 /** Maps the long field names of a send to the single letters that newer clients use. */
@@ -186,7 +201,23 @@ const brokerRequests: RequestRules = new Map([
     rule("read", { consumerGroup: groupName, topic: name, popId: name }, responseCodes.illegalMessage),
   ],
   [requests.replayDeadLetter, rule("read", receipt, responseCodes.illegalMessage)],
-  [requests.getGroupCounts, rule("read", { topic: optional(name) })],
+  [
+    requests.resolveDeadLetter,
+    rule("read", { ...subscription, queueId, offset: natural, resolution }, responseCodes.illegalMessage),
+  ],
+  [
+    requests.getDeadLetterStates,
+    rule("read", { ...subscription, queueId, offsets }, responseCodes.illegalMessage),
+  ],
+  [
+    requests.listRetries,
+    rule("read", { ...subscription, cursor: optional(cursor) }, responseCodes.illegalMessage),
+  ],
+  [
+    requests.startGroup,
+    rule("read", { ...subscription, timestamp: optional(natural) }, responseCodes.illegalMessage),
+  ],
+  [requests.getGroupCounts, rule("read", { topic: optional(name), consumerGroup: optional(groupName) })],
   [requests.listParkedLeases, rule("read", { consumerGroup: groupName, topic: name, parkedFor: name })],
   [
     requests.ackMessages,

@@ -10,9 +10,10 @@ import { type Capacity, defaultCapacity } from "../capacity.ts";
 import type { ImportedState } from "../import/apache-import.ts";
 import { IndexStore } from "../index/index-store.ts";
 import type { RunBuilder, Scheduled } from "../index/run-builder.ts";
-import { defaultTopic, permissions, retryTopicOf } from "../protocol/codes.ts";
+import { deadLetterTopicOf, defaultTopic, permissions, retryTopicOf } from "../protocol/codes.ts";
 import { addressOf } from "../protocol/message.ts";
 import { ClientOffsets } from "./client-offsets.ts";
+import { isOwnDeadLetters, resolveLetter, stateOfLetter, withoutResolved } from "./dead-letter-states.ts";
 import {
   applySweep,
   expireSchedule,
@@ -27,12 +28,14 @@ import {
   type ConsumerOffset,
   defaultQueueCount,
   fromJson,
+  type GroupStart,
   kinds,
   messageOf,
   noteOf,
   type OffsetCommit,
   type Postponement,
   type ReceiptChange,
+  type ResolvedLetter,
   refusals,
   type Topic,
   type TopicUpdate,
@@ -42,14 +45,15 @@ import {
 } from "./entries.ts";
 import { ExpiredCounts } from "./expired-counts.ts";
 import { MemoryQueues } from "./format-1/memory-queues.ts";
+import { GroupMessages, type Resolution } from "./group-messages.ts";
 import { type GroupDeletion, GroupState, type GroupUpdate, type OffsetReset } from "./group-state.ts";
 import { LockTable } from "./lock-table.ts";
-import { ownerOf } from "./origins.ts";
+import { isGroupTopic, isRetryTopic, originsOf, ownerOf } from "./origins.ts";
 import { movesGroups, Placement } from "./placement.ts";
 import { isCurrent, type Queue, type QueueStart, Queues, queueKey, retains } from "./queues.ts";
 import { Readers } from "./readers.ts";
 import { resizeHazardOf } from "./resize-hazards.ts";
-import { ScheduledRetries } from "./scheduled-retries.ts";
+import { ScheduledCounts } from "./scheduled-counts.ts";
 import { StateTables, type Table } from "./state-tables.ts";
 import { type Adoption, type Take, windowOf } from "./takes.ts";
 import { TopicDeletions } from "./topic-deletions.ts";
@@ -98,7 +102,8 @@ export class BrokerState implements Application {
   readonly transactions: TransactionTable = new TransactionTable(this.tables);
   readonly locks: LockTable = new LockTable(this.tables);
   readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
-  readonly scheduledRetries: ScheduledRetries = new ScheduledRetries(this.tables);
+  readonly scheduledCounts: ScheduledCounts = new ScheduledCounts(this.tables);
+  readonly groupMessages: GroupMessages = new GroupMessages(this.tables);
   readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
   readonly expiredCounts: ExpiredCounts = new ExpiredCounts(this.tables);
   /**
@@ -235,7 +240,10 @@ export class BrokerState implements Application {
       const { first, end } = this.queue(topic, queue);
       const position = { group, topic, queue, offset: Math.min(offset, end) };
       if (isProgress && !isRewind) this.deliveries.advance(position, first);
-      else this.deliveries.reset(position, isProgress ? first : 0);
+      else {
+        this.deliveries.reset(position, isProgress ? first : 0);
+        if (isOwnDeadLetters(position)) this.groupMessages.revive(this.queue(topic, queue), position.offset);
+      }
     }
   }
 
@@ -280,9 +288,15 @@ export class BrokerState implements Application {
           until === undefined
             ? this.deliveries.acknowledge(receipt)
             : this.deliveries.extend(receipt, until, hasFailed, parking);
+        if (counted && receipt.failure !== undefined)
+          this.deliveries.failures.record(receipt, receipt.failure);
         if (counted && parking !== undefined) this.parked({ group, topic, queue, offset, attempt });
         return new Uint8Array([Number(counted)]);
       }
+      case kinds.discard:
+        return new Uint8Array([Number(this.resolve(fromJson<ResolvedLetter>(content), "discarded"))]);
+      case kinds.start:
+        return void this.startGroup(fromJson<GroupStart>(content));
       case kinds.expire:
         return void this.expireInMemory(fromJson<number>(content));
       case kinds.upgrade:
@@ -356,7 +370,26 @@ export class BrokerState implements Application {
         .map(windowOf);
     const firstOf = (queue: number, holder: string): number =>
       queue < queues || this.format >= 4 ? this.queue(holder, queue).first : 0;
-    return toJson(this.deliveries.take(take, windows, firstOf, this.expired));
+    const taken = this.deliveries.take(take, windows, firstOf, this.expired);
+    return toJson(isOwnDeadLetters(take) ? withoutResolved(this, take, taken) : taken);
+  }
+
+  /** @returns false unless the message is still a dead letter. */
+  private resolve(letter: ResolvedLetter, resolution: Resolution): boolean {
+    const topic = deadLetterTopicOf(letter.group);
+    if (this.deletions.isDeletedSince(topic, letter.id) || stateOfLetter(this, letter) !== "dead")
+      return false;
+    this.beginDeliveries({ group: letter.group, topic });
+    resolveLetter(this, letter, resolution);
+    return true;
+  }
+
+  private startGroup({ group, topic, offsets, seenAt }: GroupStart): void {
+    if (!this.topics.has(topic) || this.readers.groupsOf(topic).has(group)) return;
+    // All messages of a topic that has been created again are new.
+    const starts = this.deletions.isDeletedSince(topic, seenAt) ? [] : offsets;
+    this.deliveries.begin({ group, topic }, (queue) => starts[queue], this.readQueuesOf(topic));
+    this.readers.add(group, topic);
   }
 
   private adopt(adoption: Adoption): void {
@@ -383,6 +416,7 @@ export class BrokerState implements Application {
     if (keepsUnfinished && !mayStartAt(this, queue, first, before)) return;
     for (const group of keepsUnfinished ? [] : waitersOf(this, topic, isSystemTopic))
       this.countExpired(group, topic, countUndelivered(this, group, queue, first));
+    if (isGroupTopic(topic)) this.groupMessages.trim(queue, first);
     this.queues.trim(start);
     this.popsAffected({ topic });
   }
@@ -507,7 +541,8 @@ export class BrokerState implements Application {
     this.queues.forgetTopic(name);
     this.clientOffsets.forgetTopic(name);
     this.placement.forgetTopic(name);
-    this.scheduledRetries.forgetTopic(name);
+    this.scheduledCounts.forgetTopic(name);
+    if (isGroupTopic(name)) this.groupMessages.forgetTopic(name);
     (this.formatOne ?? this.formerQueues)?.forgetTopic(name);
     this.expiredCounts.forget({ group: ownerOf(name) ?? noGroup, topic: name });
     for (const group of this.readers.groupsOf(name).keys())
@@ -524,6 +559,8 @@ export class BrokerState implements Application {
         this.groups.setPendingReset({ group, topic, queue }, resetTo);
     }
     this.deliveries.forget(group, topic);
+    if (isOwnDeadLetters({ group, topic }))
+      for (const queue of this.queuesOf(topic)) this.groupMessages.revive(queue, 0);
     this.expiredCounts.forget({ group, topic });
     this.readers.remove(group, topic);
   }
@@ -539,7 +576,7 @@ export class BrokerState implements Application {
     const original = released ?? note.commits;
     const isOrphan = original !== undefined && this.deletions.isOrphan(original, message);
     if (released !== undefined && !this.takeOffSchedule(released, sweep)) return refusals.stale;
-    if (released !== undefined) this.scheduledRetries.released(topic, message, released);
+    if (released !== undefined) this.scheduledCounts.released(topic, message, released);
     if (!this.transactions.admit(note, this.topics.has(topic) && !isOrphan)) return refusals.stale;
     if (isOrphan) return refusals.noTopic;
     if (!this.topics.has(topic)) {
@@ -547,19 +584,24 @@ export class BrokerState implements Application {
       this.setTopic(topicWithDefaults(topic, queues));
     }
     if (settles !== undefined && !this.deliveries.acknowledge(settles)) return refusals.stale;
+    if (settles !== undefined && this.format >= 5 && isOwnDeadLetters(settles) && isRetryTopic(topic))
+      resolveLetter(this, settles, "replayed");
+    if (note.replays !== undefined && !this.resolve(note.replays, "replayed")) return refusals.stale;
     const outcome = new Uint8Array(8);
     if (half !== undefined) {
       this.transactions.begin(commitLogOffset, topic, half);
       return outcome;
     }
     if (due !== undefined) {
-      if (this.format >= 4) this.scheduledRetries.added(topic, message, commitLogOffset);
+      this.scheduledCounts.added(topic, message, commitLogOffset, this.format);
       this.addToSchedule({ due, message: commitLogOffset });
       return outcome;
     }
     const extended = this.queues.append(topic, queue, { commitLogOffset, storedAt }, this.format >= 3);
     this.clientOffsets.appended(extended);
     if (this.format >= 4) this.placement.appended(extended, order);
+    const [origin] = this.format >= 5 && isGroupTopic(topic) ? originsOf(topic, message) : [];
+    if (origin !== undefined && this.topics.has(origin)) this.groupMessages.appended(extended, origin);
     const { topicId, end, newest } = extended;
     const entry = { commitLogOffset, storedAt: newest.storedAt, tag, order };
     this.formatOne?.add(topic, queue, entry);

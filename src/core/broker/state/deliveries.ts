@@ -1,5 +1,6 @@
 import { retryTopicOf } from "../protocol/codes.ts";
 import { DeliveryPages } from "./delivery-pages.ts";
+import { Failures } from "./failures.ts";
 import { checkDeliveries, checkTaken } from "./invariants.ts";
 import { KeyLocks } from "./key-locks.ts";
 import {
@@ -131,11 +132,14 @@ export class Deliveries {
   /** Undefined before format 5. By group and popped topic, every open delivery that has a key. No entry is empty. */
   private keyLocks: Map<string, KeyLocks> | undefined;
   private readonly limits: TakeLimits;
+  /** Whatever closes a delivery must forget its failure. */
+  readonly failures: Failures;
 
   constructor(limits: TakeLimits = { inFlightMax, skippedMax }, tables: StateTables = new StateTables()) {
     this.limits = limits;
     this.groups = tables.define("deliveries", { save: saveProgress, load: loadProgress });
     this.pages = new DeliveryPages(tables);
+    this.failures = new Failures(tables);
   }
 
   /** Whether a take passes the messages that are blocked behind their keys. */
@@ -157,6 +161,7 @@ export class Deliveries {
   restored(format: number): void {
     this.isPaged = format >= 4;
     this.keyLocks = undefined;
+    this.failures.restored();
     const byGroup = new Map(Array.from(this.groups, ([key, { listed }]) => [key, [...listed.values()]]));
     for (const [key, page] of this.pages.entries()) byGroup.get(key)?.push(...page);
     for (const [key, deliveries] of byGroup) this.groups.get(key)?.open.fill(deliveries);
@@ -223,6 +228,7 @@ export class Deliveries {
   private close(subscription: Subscription, delivery: Delivery): void {
     const { listed, open } = this.edit(subscription);
     open.delete(delivery);
+    this.failures.forget(subscription, [delivery]);
     if (this.isPaged) this.pages.delete(subscriptionKey(subscription), [delivery]);
     else listed.delete(keyOf(delivery));
     if (delivery.order !== undefined) this.unlock(subscription, [delivery]);
@@ -237,6 +243,7 @@ export class Deliveries {
       closed.push(delivery);
     }
     open.deleteRange(closed);
+    this.failures.forget(start, closed);
     if (this.isPaged) this.pages.delete(subscriptionKey(start), closed);
     else for (const delivery of closed) listed.delete(keyOf(delivery));
     this.unlock(start, closed);
@@ -549,6 +556,7 @@ export class Deliveries {
     const key = subscriptionKey({ group, topic });
     const closed = [...(this.groups.get(key)?.open.values() ?? [])];
     if (this.isPaged) this.pages.delete(key, closed);
+    this.failures.forget({ group, topic }, closed);
     this.groups.delete(key);
     this.unlock({ group, topic }, closed);
     this.onChange({ group, topic });

@@ -6,8 +6,10 @@ import { remembering, transientBytes } from "../protocol/buffers.ts";
 import { permissions, propertyNames } from "../protocol/codes.ts";
 import { encodeMessage, hashOf, type NewMessage } from "../protocol/message.ts";
 import type { CopiedRange } from "./copied-ranges.ts";
+import type { Letter } from "./dead-letter-states.ts";
 import type { Sweep } from "./delayed-messages.ts";
 import type { Receipt } from "./deliveries.ts";
+import type { FailureReport } from "./failures.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
 import type { LockChange } from "./lock-table.ts";
 import type { Delivery, DeliveryCopy, Parking } from "./open-deliveries.ts";
@@ -53,6 +55,20 @@ export interface ReceiptChange extends Receipt {
   readonly hasFailed?: true;
   /** Releases up to 0.5 ignore it. */
   readonly parking?: Parking;
+  /** From format 5, with `until`. */
+  readonly failure?: FailureReport;
+}
+
+/** A dead letter that is replayed or discarded without a pop. `id` is its commit log offset. */
+export type ResolvedLetter = Letter & { readonly id: number };
+
+/** Where a group begins in each queue of a topic, unless it has progress on that topic. */
+export interface GroupStart {
+  readonly group: string;
+  readonly topic: string;
+  readonly offsets: readonly number[];
+  /** The position of the state in which the leader found the offsets. */
+  readonly seenAt: number;
 }
 
 /** What the state machine needs to know about a message, besides the message itself. */
@@ -73,6 +89,8 @@ export interface MessageNote {
   readonly sweep?: Sweep;
   /** Acknowledges the message in flight that this one, a retry or a dead letter, replaces. */
   readonly settles?: Receipt;
+  /** From format 5: finishes the dead letter that this retry replaces. */
+  readonly replays?: ResolvedLetter;
   /** Marks a half message, which starts a transaction and is not added to its queue. */
   readonly half?: Half;
   /** Marks the copy that decides a transaction, and holds the commit log offset of the half message. */
@@ -127,6 +145,8 @@ export const kinds = {
   checks: 21,
   restore: 22,
   locks: 23,
+  discard: 30,
+  start: 31,
 } as const;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -188,6 +208,10 @@ export const acknowledgementsEntry = (receipts: readonly Receipt[]): Uint8Array 
   entry(kinds.acknowledgements, toJson(receipts));
 /** The outcome is 1 if the receipt was valid. */
 export const receiptEntry = (receipt: ReceiptChange): Uint8Array => entry(kinds.receipt, toJson(receipt));
+/** From format 5. The outcome is 1 if the message was still a dead letter. */
+export const discardEntry = (letter: ResolvedLetter): Uint8Array => entry(kinds.discard, toJson(letter));
+/** From format 5. */
+export const startEntry = (start: GroupStart): Uint8Array => entry(kinds.start, toJson(start));
 /** Switches the group to format 3, from either earlier format. */
 const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
 /** Switches the group to format 4, from any earlier format. */

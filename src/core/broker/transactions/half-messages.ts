@@ -20,12 +20,17 @@ export const isHalf = (properties: Properties, sysFlag: number, reconsumed: numb
     properties.get(propertyNames.transaction) === "true") &&
   !(reconsumed > 0 && properties.has(propertyNames.delayLevel));
 
+/** The longest wait that a half message may ask for. It stays in memory meanwhile, unlike a delayed message. */
+export const firstCheckMsMax = ({ delayMsMax }: BrokerContext): number =>
+  Math.min(delayMsMax, 3 * 86_400_000);
+
 /** @returns the transaction that a half message starts, or why it is refused. @throws InvalidRequest */
 export function halfOf(
-  { state, messaging, delayMsMax }: BrokerContext,
+  context: BrokerContext,
   properties: Properties,
   { now, isPlain }: { readonly now: number; readonly isPlain: boolean },
 ): { readonly half: Half } | RemotingResponse {
+  const { state, messaging } = context;
   if (messaging.rejectsTransactions)
     return refuse(
       responseCodes.forbidden,
@@ -36,7 +41,7 @@ export function halfOf(
   const { producerGroup, uniqueId, checkAfterS } = propertyNames;
   const group = name(properties.get(producerGroup), `the property ${producerGroup}`);
   const id = name(properties.get(uniqueId), `the property ${uniqueId}`);
-  const seconds = decimal(-1, Math.floor(delayMsMax / 1_000))(
+  const seconds = decimal(-1, Math.floor(firstCheckMsMax(context) / 1_000))(
     properties.get(checkAfterS) ?? "-1",
     `the property ${checkAfterS}`,
   );

@@ -7,7 +7,7 @@ import { readable } from "../protocol/long-properties.ts";
 import { messageId } from "../protocol/message.ts";
 import { abortEntry, checksEntry } from "../state/entries.ts";
 import type { Pending } from "../state/transaction-table.ts";
-import { proxyProducerGroup } from "./half-messages.ts";
+import { firstCheckMsMax, proxyProducerGroup } from "./half-messages.ts";
 import { ProxyChecks } from "./proxy-checks.ts";
 import type { Transactions } from "./transactions.ts";
 
@@ -134,7 +134,7 @@ export class TransactionChecks {
     const ageMs = Math.max(observed, log.ageOf(offset)) / millisecond;
     if (waitMs !== undefined) return ageMs >= waitMs;
     // An earlier version has recorded only the deadline, by its own clock.
-    return ageMs >= (checkAt <= this.now ? messaging.transactionTimeoutMs : this.context.delayMsMax);
+    return ageMs >= (checkAt <= this.now ? messaging.transactionTimeoutMs : firstCheckMsMax(this.context));
   }
 
   /** Asks first and counts afterwards, so that a failover may repeat a check but cannot use one up. */

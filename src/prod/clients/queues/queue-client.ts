@@ -5,11 +5,14 @@ import { RouteCache } from "../../../core/broker/client/route-cache.ts";
 import { queuesMax } from "../../../core/broker/limits.ts";
 import { deadLetterTopicOf } from "../../../core/broker/protocol/codes.ts";
 import { defaultQueueCount } from "../../../core/broker/state/entries.ts";
+import type { Resolution } from "../../../core/broker/state/group-messages.ts";
 import { TopicCreation } from "../../../core/queue/create-topic.ts";
 import { DeadLetters } from "../../../core/queue/dead-letters.ts";
 import { closedFault, QueueFault } from "../../../core/queue/fault.ts";
-import type { NewJob as CheckedJob } from "../../../core/queue/job-format.ts";
+import { GroupControl, type JobCounts } from "../../../core/queue/group-control.ts";
+import type { NewJob as CheckedJob, StoredJob } from "../../../core/queue/job-format.ts";
 import { Producer } from "../../../core/queue/producer.ts";
+import { Retries } from "../../../core/queue/retries.ts";
 import type { QueueContext } from "../../../core/queue/topic-leaders.ts";
 import { Worker } from "../../../core/queue/worker.ts";
 import { addAbortListener, removeAbortListener } from "../../platform/process/abort-listeners.ts";
@@ -22,7 +25,6 @@ import {
   checkedAbortSignal,
   checkedObject,
   checkedSource,
-  checkedText,
   checkedTimeoutMs,
   checkedTls,
   checkKeys,
@@ -33,13 +35,15 @@ import { warnOnce } from "../common/command-access.ts";
 import { PacedPieces } from "../common/paced-pieces.ts";
 import { settingsOf } from "../common/tls-options.ts";
 import { JobRunner } from "./job-runner.ts";
-import { decompressed, isCompressed, ReadJob } from "./jobs.ts";
+import { ReadFailedJob } from "./jobs.ts";
 import {
   argument,
+  checkedCluster,
   checkedConsumerGroup,
   checkedFunction,
   checkedInteger,
   checkedJob,
+  checkedJobId,
   checkedKeys,
   checkedNameServers,
   checkedSettings,
@@ -47,13 +51,17 @@ import {
   jobOptionNames,
 } from "./queue-input.ts";
 import type {
+  ClusterCallOptions,
+  CountOptions,
   CreateTopicOptions,
+  DeadLetter,
+  DeadLetterOptions,
   Job,
   NewJob,
   QueueClientOptions,
+  RetryingJob,
   SendOptions,
   SentJob,
-  StoredJob,
   WorkOptions,
 } from "./queue-options.ts";
 import { RemotingClient } from "./remoting-client.ts";
@@ -75,6 +83,13 @@ interface Progress {
 export function deadLetterTopic(group: string): string {
   return deadLetterTopicOf(argument(() => checkedConsumerGroup(group)));
 }
+
+/** An `id` that is undefined is refused, or a missing value would replay every dead letter. */
+const selectedId = (options: DeadLetterOptions | undefined): string | undefined =>
+  options !== undefined && "id" in options ? argument(() => checkedJobId(options.id)) : undefined;
+
+const deadLetterOf = async (job: StoredJob): Promise<DeadLetter> =>
+  Object.assign(await ReadFailedJob.of(job, job.message.reconsumed), { diedAt: job.message.storedAt });
 
 /** A durable job queue on the brokers. Create one client and share it. */
 export class QueueClient {
@@ -139,7 +154,7 @@ export class QueueClient {
       argument(() => ({
         name: checkedTopic(topic),
         queues: checkedInteger("queues", queues, 1, queuesMax),
-        cluster: cluster === undefined ? undefined : checkedText("cluster", cluster),
+        cluster: checkedCluster(cluster),
       })),
     );
     return await this.run(limits, (isOver) => creation.run(isOver), {
@@ -263,21 +278,98 @@ export class QueueClient {
   }
 
   /**
-   * Yields the dead letters of a consumer group that have not been replayed, oldest first in each broker group. It changes
-   * nothing. `timeoutMs` applies to each request.
+   * Counts the jobs that a consumer group has yet to complete, and its dead letters.
+   * @throws QueueFault, also while a broker group is down.
+   */
+  async counts(group: string, options?: CountOptions): Promise<JobCounts> {
+    const limits = this.limits(options, ["topic", "cluster"]);
+    const only = options?.topic;
+    const topic = only === undefined ? undefined : argument(() => checkedTopic(only));
+    const control = this.controlOf(group, options);
+    return await this.run(limits, (isOver) => control.counts(topic, isOver), {
+      problem: () => control.problem,
+    });
+  }
+
+  /**
+   * Stops the deliveries to a consumer group, on all its topics, until `resume`. Jobs that its workers have received still
+   * run. It needs an admin's rights.
+   * @throws QueueFault. While a broker group is down, the group is paused in the others.
+   */
+  pause(group: string, options?: ClusterCallOptions): Promise<void> {
+    return this.setPaused(group, true, options);
+  }
+
+  /** Ends a `pause`. @throws QueueFault */
+  resume(group: string, options?: ClusterCallOptions): Promise<void> {
+    return this.setPaused(group, false, options);
+  }
+
+  private async setPaused(group: string, isPaused: boolean, options?: ClusterCallOptions): Promise<void> {
+    const limits = this.limits(options, ["cluster"]);
+    const control = this.controlOf(group, options);
+    const effect = `the group may be ${isPaused ? "paused" : "resumed"} in some broker groups`;
+    await this.run(limits, (isOver) => control.setPaused(isPaused, isOver), {
+      problem: () => control.problem,
+      effect: () => (control.hasBegun ? effect : undefined),
+    });
+  }
+
+  private controlOf(group: string, options: ClusterCallOptions | undefined): GroupControl {
+    return argument(
+      () => new GroupControl(this.context, checkedConsumerGroup(group), checkedCluster(options?.cluster)),
+    );
+  }
+
+  /**
+   * Yields the jobs of a topic that wait for another attempt of a consumer group, with their errors. It changes nothing.
+   * `timeoutMs` applies to each request.
    * @throws QueueFault
    */
-  async *deadLetters(group: string, options?: CallOptions): AsyncGenerator<StoredJob, void, undefined> {
-    const limits = this.limits(options);
-    const letters = this.lettersOf(group);
+  async *retries(
+    group: string,
+    options: CallOptions & { readonly topic: string },
+  ): AsyncGenerator<RetryingJob, void, undefined> {
+    const limits = this.limits(options, ["topic"]);
+    const retries = argument(
+      () => new Retries(this.context, checkedConsumerGroup(group), checkedTopic(options?.topic)),
+    );
     try {
       for (;;) {
-        const jobs = await this.run(limits, () => letters.readNext(), { problem: () => letters.problem });
+        const jobs = await this.run(limits, () => retries.readNext(), { problem: () => retries.problem });
         if (jobs === undefined) return;
-        for (const job of jobs) {
-          const plain = isCompressed(job.message) ? await decompressed(job.message) : undefined;
-          yield new ReadJob(job, plain ?? job.message.body);
-        }
+        for (const job of jobs)
+          yield Object.assign(await ReadFailedJob.of(job, job.attempts), { retryAt: job.retryAt });
+      }
+    } finally {
+      this.turns.enter();
+      retries.close();
+    }
+  }
+
+  /**
+   * Yields the dead letters of a consumer group that have not been replayed or discarded, oldest first in each broker group.
+   * It changes nothing. `timeoutMs` applies to each request.
+   * @throws QueueFault
+   */
+  async *deadLetters(
+    group: string,
+    options?: DeadLetterOptions,
+  ): AsyncGenerator<DeadLetter, void, undefined> {
+    const limits = this.limits(options, ["id"]);
+    const id = selectedId(options);
+    const letters = this.lettersOf(group);
+    const progress = { problem: () => letters.problem };
+    try {
+      if (id !== undefined) {
+        for (const { job } of await this.run(limits, () => letters.find(id), progress))
+          yield deadLetterOf(job);
+        return;
+      }
+      for (;;) {
+        const jobs = await this.run(limits, () => letters.readNext(), progress);
+        if (jobs === undefined) return;
+        for (const job of jobs) yield deadLetterOf(job);
       }
     } finally {
       this.turns.enter();
@@ -286,22 +378,58 @@ export class QueueClient {
   }
 
   /**
-   * Returns a consumer group's dead letters to its workers, with their attempts counted from 1 again. Other groups do not
-   * receive them. After an error, call it again for the rest. `timeoutMs` applies to each request.
+   * Returns a consumer group's dead letters, or the one with an `id`, to its workers, with their attempts counted from 1
+   * again. Other groups do not receive them. After an error, call it again for the rest. `timeoutMs` applies to each request.
    * @returns how many the brokers have confirmed.
    * @throws QueueFault
    */
-  async replay(group: string, options?: CallOptions): Promise<number> {
-    const limits = this.limits(options);
+  async replay(group: string, options?: DeadLetterOptions): Promise<number> {
+    const limits = this.limits(options, ["id"]);
+    const id = selectedId(options);
+    if (id !== undefined) return await this.resolve(group, id, "replayed", limits);
     const letters = this.lettersOf(group);
     const progress = {
       problem: () => letters.problem,
       effect: () =>
-        letters.hasBegunReplay ? `at least ${letters.replayed} dead letters were replayed` : undefined,
+        letters.hasBegun ? `at least ${letters.replayed} dead letters were replayed` : undefined,
     };
     try {
       while (await this.run(limits, () => letters.replayNext(), progress));
       return letters.replayed;
+    } finally {
+      this.turns.enter();
+      letters.close();
+    }
+  }
+
+  /**
+   * Gives up a consumer group's dead letter for good.
+   * @returns 1, or more if the job was stored, and has died, several times.
+   * @throws QueueFault `no-such-job` if the group has no dead letter with the id.
+   */
+  async discard(group: string, options: CallOptions & { readonly id: string }): Promise<number> {
+    const limits = this.limits(options, ["id"]);
+    return await this.resolve(
+      group,
+      argument(() => checkedJobId(options?.id)),
+      "discarded",
+      limits,
+    );
+  }
+
+  private async resolve(
+    group: string,
+    id: string,
+    resolution: Resolution,
+    limits: CallLimits,
+  ): Promise<number> {
+    const letters = this.lettersOf(group);
+    try {
+      return await this.run(limits, () => letters.resolve(id, resolution), {
+        problem: () => letters.problem,
+        effect: () =>
+          letters.hasBegun ? `the dead letter may or may not have been ${resolution}` : undefined,
+      });
     } finally {
       this.turns.enter();
       letters.close();

@@ -14,6 +14,7 @@ import { defaultNameServer } from "../../platform/process/defaults.ts";
 import {
   checkedObject,
   checkedText,
+  checkedTimeoutMs,
   checkedUnicode,
   checkKeys,
   type EntryCopies,
@@ -28,10 +29,13 @@ const workOptionNames: readonly (keyof WorkOptions)[] = [
   "attempts",
   "backoffMs",
   "leaseMs",
+  "timeoutMs",
+  "from",
   "signal",
   "onError",
 ];
 const concurrencyMax = 10_000;
+const idCharsMax = 1_024;
 const attemptsMax = 10_000;
 /** A shorter lease would expire during every election. */
 const leaseMsMin = 1_000;
@@ -75,6 +79,14 @@ function checkedName(what: string, shape: Shape<string>, name: string): string {
 export const checkedTopic = (topic: string): string => checkedName("the topic", topicName, topic);
 export const checkedConsumerGroup = (group: string): string => checkedName("the group", groupName, group);
 
+export const checkedCluster = (cluster: string | undefined): string | undefined =>
+  cluster === undefined ? undefined : checkedText("cluster", cluster);
+
+export function checkedJobId(id: string | undefined): string {
+  if (typeof id === "string" && id !== "" && id.length <= idCharsMax) return id;
+  throw invalid(`id is ${shown(id)}; allowed: the id of a job`);
+}
+
 export function checkedInteger(what: string, value: number, min: number, max: number): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw invalid(`${what} is ${shown(value)}; allowed: a whole number from ${min} to ${max}`);
@@ -117,7 +129,19 @@ function checkedHeaders(headers: NonNullable<JobOptions["headers"]>): NewJob["he
 
 export function checkedSettings(topic: string, options: WorkOptions): WorkerSettings {
   checkKeys(checkedObject("options", options), workOptionNames);
-  const { group, concurrency = 1, attempts = 10, leaseMs = 30_000, backoffMs, onError } = options;
+  const {
+    group,
+    concurrency = 1,
+    attempts = 10,
+    leaseMs = 30_000,
+    backoffMs,
+    onError,
+    timeoutMs,
+    from,
+  } = options;
+  if (timeoutMs !== undefined) checkedTimeoutMs(timeoutMs);
+  if (from !== undefined && from !== "start" && from !== "end")
+    throw invalid(`from is ${shown(from)}; allowed: "start" or "end"`);
   if (typeof backoffMs === "number") checkedInteger("backoffMs", backoffMs, 0, invisibleMsMax);
   else if (backoffMs !== undefined) checkedFunction("backoffMs", backoffMs);
   if (onError !== undefined) checkedFunction("onError", onError);
@@ -127,5 +151,6 @@ export function checkedSettings(topic: string, options: WorkOptions): WorkerSett
     concurrency: checkedInteger("concurrency", concurrency, 1, concurrencyMax),
     attempts: checkedInteger("attempts", attempts, 1, attemptsMax),
     leaseMs: checkedInteger("leaseMs", leaseMs, leaseMsMin, invisibleMsMax),
+    from,
   };
 }

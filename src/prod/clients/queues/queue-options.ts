@@ -1,4 +1,5 @@
 // Public types. They must not depend on the types of Node.js.
+import type { RecordedError } from "../../../core/broker/protocol/failure.ts";
 import type { CallOptions, TlsOptions } from "../common/client-options.ts";
 
 /** The options of the `QueueClient` constructor. */
@@ -14,19 +15,35 @@ export interface QueueClientOptions {
   readonly secretKey?: string | undefined;
 }
 
+/** The options of the calls that concern every broker group of a cluster. */
+export interface ClusterCallOptions extends CallOptions {
+  /** The `brokerClusterName`, if the name servers know several. */
+  readonly cluster?: string | undefined;
+}
+
+/** The options of `QueueClient.counts`. */
+export interface CountOptions extends ClusterCallOptions {
+  /** Counts only the jobs of this topic. By default, those of all topics that the group has consumed. */
+  readonly topic?: string | undefined;
+}
+
+/** The options of `QueueClient.deadLetters` and `QueueClient.replay`. */
+export interface DeadLetterOptions extends CallOptions {
+  /** Selects the dead letter of one job. If the group has none, the call fails with `no-such-job`. */
+  readonly id?: string;
+}
+
 /** The options of `QueueClient.create`. */
-export interface CreateTopicOptions extends CallOptions {
+export interface CreateTopicOptions extends ClusterCallOptions {
   /** The queues in each broker group, from 1 to 1,024; by default 8. It does not limit how many jobs or keys run at once. */
   readonly queues?: number;
-  /** The `brokerClusterName`, if the name servers know several. */
-  readonly cluster?: string;
 }
 
 /** The properties of a new job, beside its data. */
 export interface JobOptions {
   /** Jobs with the same key are run one at a time, in the order of their sends. */
   readonly key?: string | undefined;
-  /** The job becomes available this long after it is stored; at most 3 days. */
+  /** The job becomes available this long after it is stored; at most 366 days. */
   readonly delayMs?: number | undefined;
   readonly headers?: { readonly [name: string]: string } | undefined;
 }
@@ -57,11 +74,37 @@ export interface StoredJob {
   readonly headers: { readonly [name: string]: string };
 }
 
+/** A job that has failed. Times are in milliseconds since the Unix epoch. */
+export interface FailedJob extends StoredJob {
+  /** The deliveries that it has had since it was sent or replayed. */
+  readonly attempts: number;
+  /** The last error. Undefined if its consumer has reported none, as Apache's clients never do. */
+  readonly error: RecordedError | undefined;
+  /** On the sender's clock. The other times are on the broker's. */
+  readonly sentAt: number;
+  /** When its first and its last error were reported. */
+  readonly firstFailedAt: number | undefined;
+  readonly lastFailedAt: number | undefined;
+}
+
+/** A job that a group has given up. */
+export interface DeadLetter extends FailedJob {
+  readonly diedAt: number;
+}
+
+/** A job that waits for its next attempt. */
+export interface RetryingJob extends FailedJob {
+  /** When it becomes available again. */
+  readonly retryAt: number;
+}
+
 /** A job as a handler receives it. */
 export interface Job extends StoredJob {
   /** Starts at 1. A delivery that no handler finished counts too. */
   readonly attempt: number;
-  /** An `AbortSignal` that is aborted when the lease is lost, so that another worker may run the job. */
+  /** The last error of an earlier attempt or, in a dead-letter topic, that of the dead letter. */
+  readonly lastError: RecordedError | undefined;
+  /** An `AbortSignal` that is aborted after the worker's `timeoutMs`, or when the lease is lost. Another worker may then run the job. */
   readonly signal: NonNullable<CallOptions["signal"]>;
 }
 
@@ -80,11 +123,21 @@ export interface WorkOptions {
   readonly backoffMs?: number | ((attempt: number, error: unknown) => number);
   /** How soon the jobs of a worker that has died are redelivered. From 1,000 to 12 hours; by default 30,000. */
   readonly leaseMs?: number;
+  /**
+   * The time limit of a handler; by default none. After it, `job.signal` is aborted, the attempt fails with the
+   * `QueueFault` `timeout`, and the worker no longer waits for the handler.
+   */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * Where a group begins that is new to the topic: at the oldest retained job, which is the default, or with the jobs that
+   * are stored from this call on. A group that has progress continues from there.
+   */
+  readonly from?: "start" | "end" | undefined;
   /** An `AbortSignal` that stops the worker. Running handlers finish first. */
   readonly signal?: CallOptions["signal"];
   /**
    * Receives what a handler has thrown, with its job, and the problems that the worker waits out, without one. By default
-   * each is printed to standard error.
+   * each is printed to standard error, with its stack and causes.
    */
   readonly onError?: (error: unknown, job: Job | undefined) => void;
 }

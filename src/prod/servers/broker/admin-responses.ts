@@ -73,17 +73,30 @@ export function sumGroupCounts(responses: readonly GroupCounts[]): GroupCounts {
       dead.set(group, (dead.get(group) ?? 0) + count);
     for (const row of counts) {
       const key = `${row.group} ${row.topic}`;
-      const { waiting = 0, inFlight = 0, retrying = 0, isStopped = false } = rows.get(key) ?? {};
+      const {
+        waiting = 0,
+        inFlight = 0,
+        retrying = 0,
+        deadOfTopic = 0,
+        isStopped = false,
+        isPaused = false,
+      } = rows.get(key) ?? {};
       rows.set(key, {
         ...row,
         waiting: waiting + row.waiting,
         inFlight: inFlight + row.inFlight,
         retrying: retrying + row.retrying,
+        deadOfTopic: deadOfTopic + (row.deadOfTopic ?? row.dead),
+        isPaused: isPaused || row.isPaused === true,
         isStopped: isStopped || row.isStopped,
       });
     }
   }
+  const scheduled = new Map<string, number>();
+  for (const [topic, count] of responses.flatMap((response) => response.scheduled ?? []))
+    scheduled.set(topic, (scheduled.get(topic) ?? 0) + count);
   return {
+    scheduled: responses.every((response) => response.scheduled !== undefined) ? [...scheduled] : undefined,
     counts: [...rows]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([, row]) => ({ ...row, dead: dead.get(row.group) ?? 0 })),

@@ -55,6 +55,8 @@ export interface BrokerSettings extends ServiceSettings {
   /** The directory of a legacy broker's commit log, if there is one. */
   readonly commitLog: string;
   readonly consumers: ConsumerSettings;
+  /** The longest delay of a message. */
+  readonly delayMsMax: number;
   readonly self: string;
   readonly peers: readonly PeerAddress[];
   /** Applies to all of the broker's ports. */
@@ -176,6 +178,7 @@ export function loadBrokerSettings(
     nameServers: nameServersOf(config, machine.environment),
     ...storeDirectory(config, { name, self }, machine),
     consumers: consumerSettingsOf(config),
+    delayMsMax: config.get("timerMaxDelaySec") * 1_000,
     self,
     peers,
     tls,

@@ -1,5 +1,9 @@
 import { lagsOf } from "../../../core/broker/consume/consumer-progress.ts";
-import { deadLetterCountsOf, type GroupCount } from "../../../core/broker/consume/group-counts.ts";
+import {
+  deadLetterCountsOf,
+  type GroupCount,
+  type GroupCounts,
+} from "../../../core/broker/consume/group-counts.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
 import type { MetricRegistry } from "../../runtime/metrics/metric-registry.ts";
 
@@ -49,6 +53,7 @@ function defineConsumerMetrics(registry: MetricRegistry, { broker, state }: Brok
   // A scrape reads the metrics in the order of their definition.
   let isTruncated = false;
   let counts: readonly GroupCount[] = [];
+  let scheduled: GroupCounts["scheduled"];
   registry.collect("quorumlog_broker_consumer_lag", (add) => {
     const found = broker.isLeaderReady ? lagsOf(state) : undefined;
     isTruncated = found?.isTruncated === true;
@@ -58,9 +63,20 @@ function defineConsumerMetrics(registry: MetricRegistry, { broker, state }: Brok
     const found = broker.isLeaderReady ? broker.groupCounts() : undefined;
     isTruncated ||= found?.isTruncated === true;
     counts = found?.counts ?? [];
+    scheduled = found?.scheduled;
     for (const { group, topic, waiting, inFlight, retrying } of counts)
       for (const [name, count] of Object.entries({ waiting, "in-flight": inFlight, retrying }))
         add(count, { consumer_group: group, topic, state: name });
+  });
+  registry.collect("quorumlog_broker_scheduled_messages", (add) => {
+    if (scheduled === undefined) return;
+    // A consumed topic without any reports 0.
+    for (const [topic, count] of new Map([...counts.map((row) => [row.topic, 0] as const), ...scheduled]))
+      add(count, { topic });
+  });
+  registry.collect("quorumlog_broker_consumer_paused", (add) => {
+    for (const group of new Set(counts.filter(({ isPaused }) => isPaused).map((row) => row.group)))
+      add(1, { consumer_group: group });
   });
   registry.collect("quorumlog_broker_consumer_stopped", (add) => {
     for (const { group, topic } of broker.stoppedGroups) add(1, { consumer_group: group, topic });

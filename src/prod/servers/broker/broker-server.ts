@@ -3,7 +3,6 @@ import * as path from "node:path";
 import type { Logger } from "pino";
 import { groupId, nodeId } from "../../../core/base/brand.ts";
 import { mebibyte, millisecond } from "../../../core/base/units.ts";
-import { delayMsMax } from "../../../core/broker/produce/delay.ts";
 import { BrokerService } from "../../../core/broker/service.ts";
 import { defaultLimits } from "../../../core/node/config.ts";
 import { joinAddress, splitAddress } from "../../platform/process/address.ts";
@@ -166,7 +165,7 @@ export class BrokerServer {
       vipAddress: settings.vipPort === undefined ? undefined : joinAddress(host, settings.vipPort),
       diskShortage: () => shortageOf(this.disk, settings.diskPercentMax),
       diskFreeBytes: () => this.disk.freeBytes,
-      delayMsMax: settings.operation.expiresUnfinished ? Math.min(delayMsMax, retentionMs) : delayMsMax,
+      delayMsMax: settings.delayMsMax,
       connectionsMax,
       warn: (text) => logger.warn(text),
       about: (fields) => (reportField in fields ? { [reportField]: this.raft.report() } : this.runtimeInfo()),

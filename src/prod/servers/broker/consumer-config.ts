@@ -13,9 +13,11 @@ export const consumerRules: {
   readonly messageDelayLevel: Rule<string>;
   readonly autoCreateSubscriptionGroup: Rule<boolean>;
   readonly maxUnacknowledgedMessages: Rule<number>;
+  readonly timerMaxDelaySec: Rule<number>;
 } = {
   autoCreateSubscriptionGroup: trueOrFalse(true),
   maxUnacknowledgedMessages: wholeNumber(1, 5_000_000, defaultConsumerSettings.unacknowledgedMax),
+  timerMaxDelaySec: wholeNumber(1, delayMsMax / 1_000, delayMsMax / 1_000),
   messageDelayLevel: textThat(
     /^\d{1,6}[smhd]( +\d{1,6}[smhd]){0,255}$/,
     "up to 256 times with the unit s, m, h or d, such as 1s 5s 1m 2h",
@@ -27,7 +29,7 @@ export function consumerSettingsOf(
     messageDelayLevel: string;
     autoCreateSubscriptionGroup: boolean;
     maxUnacknowledgedMessages: number;
-    fileReservedTime: number;
+    timerMaxDelaySec: number;
   }>,
 ): ConsumerSettings {
   const levels = config.get("messageDelayLevel");
@@ -35,12 +37,10 @@ export function consumerSettingsOf(
     levels === ""
       ? defaultDelayLevelsMs
       : levels.split(/ +/).map((level) => Number(level.slice(0, -1)) * (unitMs[level.slice(-1)] ?? 0));
-  // The log keeps a message for an hour longer than fileReservedTime, so the default levels always fit.
-  const msMax = Math.min(delayMsMax, Math.max(2, config.get("fileReservedTime")) * hourMs);
-  if (Math.max(...delayLevelsMs) > msMax)
+  if (Math.max(...delayLevelsMs) > config.get("timerMaxDelaySec") * 1_000)
     config.refuse(
       "messageDelayLevel",
-      "A message can be delayed for 3 days, or for fileReservedTime if that is shorter. Shorten the levels.",
+      "A level exceeds timerMaxDelaySec, the longest delay. Shorten the levels.",
     );
   return {
     delayLevelsMs,

@@ -51,7 +51,7 @@ describe("a queue client without servers", () => {
       [() => queue.send("t", new Uint8Array(5 << 20)), /the limit is 4194304/],
       [() => queue.send("t", "x", { delay: 5 }), /unknown option "delay"/],
       [() => queue.send("t", "x", { delayMs: Number.NaN }), /delayMs is NaN/],
-      [() => queue.send("t", "x", { delayMs: 4 * 86_400_000 }), /3 days/],
+      [() => queue.send("t", "x", { delayMs: 367 * 86_400_000 }), /366 days/],
       [() => queue.send("t", "x", { key: 7 }), /key is of type Number/],
       [() => queue.send("t", "x", { key: "" }), /key is empty/],
       [() => queue.send("t", "x", { headers: { a: "\u0002DELAY\u00013" } }), /U\+0001/],
@@ -65,6 +65,13 @@ describe("a queue client without servers", () => {
       [() => work({ leaseMs: 10 }), /leaseMs is 10/],
       [() => work({ retries: 3 }), /unknown option "retries"/],
       [() => work({}, "handler"), /the handler is "handler"/],
+      [() => work({ timeoutMs: 0 }), /timeoutMs is 0/],
+      [() => work({ from: "latest" }), /from is "latest"/],
+      [() => queue.replay("g", { id: undefined }), /id is undefined/],
+      [() => queue.discard("g"), /id is undefined/],
+      [() => queue.pause("a.b"), /the group "a.b"/],
+      [() => queue.counts("g", { topic: 5 }), /the topic/],
+      [() => queue.retries("g").next(), /the topic/],
       [() => queue.replay("a.b"), /the group "a.b"/],
     ];
     for (const [call, message] of calls) {

@@ -233,6 +233,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "autoCreateSubscriptionGroup=false": { "consumers.createsGroups": false },
       "maxUnacknowledgedMessages=5": { "consumers.unacknowledgedMax": 5 },
       "messageDelayLevel=2s 1d": { "consumers.delayLevelsMs[1]": 86_400_000 },
+      "timerMaxDelaySec=259200": { delayMsMax: 259_200_000 },
       "rejectTransactionMessage=true": { "messaging.rejectsTransactions": true },
       "transactionTimeOut=5": { "messaging.transactionTimeoutMs": 5 },
       "transactionCheckInterval=5": { "messaging.transactionCheckIntervalMs": 5 },
@@ -246,7 +247,7 @@ const servers: { readonly [server in Server]: Expected } = {
       ...tls,
     },
     unsafe: `enableACL=true authenticationEnabled=true authorizationEnabled=true
-      messageDelayLevel=4d maxMessageSize=8388608
+      messageDelayLevel=400d maxMessageSize=8388608
       enableControllerMode=true haMasterAddress=a:1 tls.server.mode=enforcing brokerRole=SYNC_MASTER useTLS=true`,
     stock: `brokerClusterName=DefaultCluster brokerName=broker-a brokerId=0 deleteWhen=04 fileReservedTime=48
       brokerRole=ASYNC_MASTER flushDiskType=ASYNC_FLUSH aclEnable=false autoCreateTopicEnable=true

@@ -59,12 +59,6 @@ export const rocketmqBrokerKeys: KeyTable = {
       "A broker accepts messages as soon as it leads. Start it at that time instead.",
     ),
     restrict("maxTopicLength", ["127"], "The length limit of a topic's name is fixed. Remove this line."),
-    restrict(
-      "timerMaxDelaySec",
-      ["259200"],
-      "A message can be delayed for 3 days, or for fileReservedTime if that is shorter. Remove this " +
-        "line.",
-    ),
     restrict("diskSpaceCleanForciblyRatio", ["85"], noDiskLimit),
     restrict(
       "enableControllerMode enableSlaveActingMaster enableRemoteEscape asyncLearner duplicationEnable",

@@ -83,6 +83,10 @@ export function allows(
     case requests.popMessage:
     case requests.withdrawPop:
     case requests.replayDeadLetter:
+    case requests.resolveDeadLetter:
+    case requests.getDeadLetterStates:
+    case requests.listRetries:
+    case requests.startGroup:
     case requests.ackMessage:
     case requests.ackMessages:
     case requests.changeInvisibleTime:

@@ -43,6 +43,8 @@ export const entryKinds = {
   groups: 16,
   deleteGroup: 17,
   reset: 18,
+  discard: 30,
+  start: 31,
   abort: 20,
   checks: 21,
   locks: 23,

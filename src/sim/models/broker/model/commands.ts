@@ -1,9 +1,11 @@
 import { getU16 } from "../../../../core/base/bytes.ts";
 import type {
+  GroupStart,
   MessageNote,
   OffsetCommit,
   Postponement,
   ReceiptChange,
+  ResolvedLetter,
   Topic,
   TopicUpdate,
   Trim,
@@ -28,6 +30,8 @@ export type Command =
   | { readonly kind: "take"; readonly take: Take }
   | { readonly kind: "receipt"; readonly receipt: ReceiptChange }
   | { readonly kind: "acknowledgements"; readonly receipts: readonly ReceiptChange[] }
+  | { readonly kind: "discard"; readonly letter: ResolvedLetter }
+  | { readonly kind: "start"; readonly start: GroupStart }
   | { readonly kind: "adoption"; readonly adoption: Adoption }
   | ({ readonly kind: "abort" } & Abort)
   | ({ readonly kind: "checks" } & Checks)
@@ -54,8 +58,15 @@ export function readCommand(body: Uint8Array): Command {
       return { kind: "offsets", offsets: parse(content) };
     case entryKinds.take:
       return { kind: "take", take: parse(content) };
-    case entryKinds.receipt:
-      return { kind: "receipt", receipt: parse(content) };
+    case entryKinds.receipt: {
+      // The checker `queue-repair` observes errors at the clients.
+      const { failure: _, ...receipt } = parse<ReceiptChange>(content);
+      return { kind: "receipt", receipt };
+    }
+    case entryKinds.discard:
+      return { kind: "discard", letter: parse(content) };
+    case entryKinds.start:
+      return { kind: "start", start: parse(content) };
     case entryKinds.deleteTopic:
       return { kind: "deleteTopic", name: parse(content) };
     case entryKinds.upgradeToThree:

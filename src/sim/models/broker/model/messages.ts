@@ -62,8 +62,9 @@ export function readMessage(bytes: Uint8Array): Message {
     magic === 0xdaa3_20a7 &&
     propertyBytes === r.remaining &&
     checksum === (crc32(body) & 0x7fff_ffff);
-  const properties = parseProperties(decodeText(r.raw(r.remaining)));
-  return {
+  // The checker `queue-repair` observes errors at the clients.
+  const { QUORUMLOG_FAILURE: failure, ...properties } = parseProperties(decodeText(r.raw(r.remaining)));
+  const message = {
     topic,
     queue,
     queueOffset,
@@ -80,6 +81,7 @@ export function readMessage(bytes: Uint8Array): Message {
     body,
     isIntact,
   };
+  return failure === undefined ? message : withProperties(message, properties);
 }
 
 /** The messages in the body of a response. */

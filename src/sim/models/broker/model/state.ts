@@ -1,12 +1,15 @@
 import type { Capacity } from "../../../../core/broker/capacity.ts";
+import type { Letter } from "../../../../core/broker/state/dead-letter-states.ts";
 import type { Sweep } from "../../../../core/broker/state/delayed-messages.ts";
 import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
 import type {
   Carried,
   ConsumerOffset,
+  GroupStart,
   MessageNote,
   OffsetCommit,
   ReceiptChange,
+  ResolvedLetter,
   Topic,
   TopicUpdate,
   Trim,
@@ -33,6 +36,10 @@ export interface Queued {
   readonly format: number;
   /** In format 5: the latest entry that has carried it forward in its queue. */
   copy?: number;
+  /** In format 5, of a retry or a dead letter: its first topic, if that existed. */
+  readonly origin?: string | undefined;
+  /** In format 5: what an operator has done with a dead letter. */
+  resolution?: string | undefined;
 }
 
 /** The entry from which a queue's message is read. */
@@ -135,6 +142,8 @@ export class StateModel {
   readonly resets: Map<string, ConsumerOffset> = new Map();
   readonly groups: GroupTable = new GroupTable();
   readonly subscriptions: Map<string, Subscription> = new Map();
+  /** The delayed messages that were stored in format 5, and are therefore counted for their topics. */
+  readonly countedDelays: Set<number> = new Set();
   /** Due times by commit log offset. */
   readonly delayed: Map<number, number> = new Map();
   format: 1 | 3 | 4 | 5 = 1;
@@ -227,7 +236,8 @@ export class StateModel {
 
   apply(commitLogOffset: number, command: Command): Outcome {
     const outcome = this.execute(commitLogOffset, command);
-    if (command.kind !== "message" || command.note.settles !== undefined) this.unblock();
+    if (command.kind !== "message" || (command.note.settles ?? command.note.replays) !== undefined)
+      this.unblock();
     return outcome;
   }
 
@@ -261,6 +271,10 @@ export class StateModel {
         return this.settle(command.receipt);
       case "acknowledgements":
         return command.receipts.map((receipt) => this.settle(receipt));
+      case "discard":
+        return this.resolveAt(command.letter, "discarded");
+      case "start":
+        return void this.start(command.start);
       case "adoption":
         return void this.adopt(command.adoption);
       case "topic":
@@ -315,6 +329,7 @@ export class StateModel {
         this.readQueues(one.topic)[one.queue],
       ];
       if (subscription === undefined || queue === undefined) continue;
+      if (!advances) this.revive(one.group, queue, one.offset);
       // A consumer cannot have pulled an expired message.
       const first = one.isProgress ? queue.first : 0;
       const stays = ({ offset }: Delivery): boolean => offset < first || (advances && offset >= one.offset);
@@ -345,9 +360,70 @@ export class StateModel {
 
   private deleteGroup({ name, cleansOffsets }: GroupDeletion): void {
     this.groups.delete(name);
+    if (cleansOffsets) for (const queue of this.readQueues(`%DLQ%${name}`)) this.revive(name, queue, 0);
     for (const topic of cleansOffsets ? this.topicsOf(name) : []) this.losses.delete(`${name}/${topic}`);
     for (const table of cleansOffsets ? [this.offsets, this.resets, this.subscriptions] : [])
       for (const [key, { group }] of table) if (group === name) table.delete(key);
+  }
+
+  private start({ group, topic, offsets, seenAt }: GroupStart): void {
+    if (!this.topics.has(topic) || this.topicsOf(group).includes(topic)) return;
+    const { next } = this.subscribe(group, topic);
+    if (!this.isDeletedAfter(topic, seenAt)) for (const id of next.keys()) next[id] = offsets[id] ?? 0;
+  }
+
+  /** The messages of a queue that a group has not been delivered. */
+  undelivered(group: string, { topic, id, first, all }: Queue): readonly Queued[] {
+    return all.slice(
+      Math.max(first, this.subscription(group, topic)?.next[id] ?? this.committed(group, topic, id) ?? 0),
+    );
+  }
+
+  deadLetters(group: string): readonly Queued[] {
+    const topic = `%DLQ%${group}`;
+    const open = this.subscription(group, topic)?.open ?? [];
+    return [
+      ...open.flatMap(({ queue, offset }) => this.queue(topic, queue).all[offset] ?? []),
+      ...this.readQueues(topic).flatMap((queue) => this.undelivered(group, queue)),
+    ].filter(({ resolution }) => resolution === undefined);
+  }
+
+  stateOfLetter({ group, queue, offset }: Letter): string {
+    const { first, all } = this.queue(`%DLQ%${group}`, queue);
+    const letter = all[offset];
+    if (letter !== undefined && this.deadLetters(group).includes(letter)) return "dead";
+    // A mark is kept with those of its neighbours, for as long as the queue has any of them.
+    return (first < all.length && letter?.resolution) || "consumed";
+  }
+
+  private resolveAt(letter: ResolvedLetter, resolution: string): boolean {
+    const topic = `%DLQ%${letter.group}`;
+    if (this.isDeletedAfter(topic, letter.id) || this.stateOfLetter(letter) !== "dead") return false;
+    const subscription = this.subscribe(letter.group, topic);
+    subscription.open = subscription.open.filter(
+      ({ queue, offset }) => queue !== letter.queue || offset !== letter.offset,
+    );
+    this.resolve(letter, resolution);
+    return true;
+  }
+
+  private resolve({ group, queue, offset }: Letter, resolution: string): void {
+    const { first, all } = this.queue(`%DLQ%${group}`, queue);
+    if (offset >= first) (all[offset] as Queued).resolution = resolution;
+    this.skipResolved(group);
+  }
+
+  private skipResolved(group: string): void {
+    const { topic, next } = this.subscribe(group, `%DLQ%${group}`);
+    for (const queue of this.readQueues(topic))
+      for (const { resolution, message } of this.undelivered(group, queue)) {
+        if (resolution === undefined) break;
+        next[queue.id] = message.queueOffset + 1;
+      }
+  }
+
+  private revive(group: string, { topic, all }: Queue, from: number): void {
+    if (topic === `%DLQ%${group}`) for (const letter of all.slice(from)) letter.resolution = undefined;
   }
 
   private changeLocks({ client, drops, takes }: Command & { readonly kind: "locks" }, at: number): void {
@@ -494,7 +570,7 @@ export class StateModel {
 
   private store(
     message: Message,
-    { queues, due, released, sweep, settles, half, commits, discards, carries }: MessageNote,
+    { queues, due, released, sweep, settles, replays, half, commits, discards, carries }: MessageNote,
   ): Outcome {
     if (carries !== undefined) return this.carry(message, carries);
     const isOrphan = this.isOrphan(released ?? commits ?? message.commitLogOffset, message);
@@ -509,11 +585,19 @@ export class StateModel {
       this.topics.set(message.topic, plainTopic(message.topic, queues));
     }
     if (settles !== undefined && !this.settle(settles)) return "stale";
+    if (
+      this.format >= 5 &&
+      settles?.topic === `%DLQ%${settles?.group}` &&
+      message.topic.startsWith("%RETRY%")
+    )
+      this.resolve(settles, "replayed");
+    if (replays !== undefined && !this.resolveAt(replays, "replayed")) return "stale";
     if (half !== undefined) {
       this.transactions.begin(message.commitLogOffset, { ...half, topic: message.topic, checks: 0 });
       return 0;
     }
     if (due === undefined) return this.enqueue(message);
+    if (this.format >= 5) this.countedDelays.add(message.commitLogOffset);
     this.schedule(message.commitLogOffset, due, message.commitLogOffset);
     return 0;
   }
@@ -525,7 +609,9 @@ export class StateModel {
     const queueOffset = queue.all.length;
     const previous = queueOffset > queue.first ? queue.all.at(-1) : undefined;
     const setBackMs = Math.max(0, (previous?.time ?? 0) - message.storedAt);
+    const origin = /^%(RETRY|DLQ)%/.test(message.topic) ? message.properties["RETRY_TOPIC"] : undefined;
     queue.all.push({
+      origin: this.format >= 5 && this.topics.has(origin ?? "") ? origin : undefined,
       message: { ...message, queueOffset },
       time: message.storedAt + (setBackMs > 1_000 ? 0 : setBackMs),
       tag: hash(message.properties["TAGS"]),
@@ -555,7 +641,16 @@ export class StateModel {
     const windows = (take.scans ?? []).flatMap((one) => windowsOf(queues, one));
     const subscription = this.subscribe(take.group, take.topic);
     if (this.format >= 5) subscription.takenAt = take.now;
-    return this.deliver(subscription, this.subscription(take.group, retryTopic), take, windows);
+    const taken = this.deliver(subscription, this.subscription(take.group, retryTopic), take, windows);
+    if (take.topic !== `%DLQ%${take.group}`) return taken;
+    const resolved = taken.filter(
+      ({ queue, offset, origin }) =>
+        origin === undefined && queues[queue]?.all[offset]?.resolution !== undefined,
+    );
+    for (const { queue, offset, attempt } of resolved)
+      this.settle({ group: take.group, topic: take.topic, queue, offset, attempt });
+    this.skipResolved(take.group);
+    return taken.filter((one) => !resolved.includes(one));
   }
 
   /** The entry gives the extent. The attempts and origins are the model's own. */

@@ -31,6 +31,7 @@ import { PopModel } from "./pops.ts";
 import { expectIndexed, expectPull, expectQueueEntries, expectSearch, expectView } from "./reads.ts";
 import { withRedirects } from "./redirects.ts";
 import { RegistrationModel } from "./registrations.ts";
+import { expectResolution, expectStates, observedByClients } from "./repairs.ts";
 import { ReplicaModel } from "./replica.ts";
 import { ReplyModel } from "./replies.ts";
 import { MessageRetentionModel } from "./retention.ts";
@@ -385,6 +386,8 @@ export class BrokerMonitor implements ServerModel {
         return this.timers.trim(first.trim, this.retainedFrom());
       case "postpone":
         return this.timers.release(commands);
+      case "start":
+        return () => undefined;
       case "locks":
         return this.locks.proposed();
       case "offsets":
@@ -562,7 +565,13 @@ export class BrokerMonitor implements ServerModel {
       case requests.replayDeadLetter:
         return expectSendBack(context, fields, true);
       case requests.getGroupCounts:
-        return expectCounts(context, topic);
+        return expectCounts(context, fields);
+      case requests.resolveDeadLetter:
+        return expectResolution(context, fields);
+      case requests.getDeadLetterStates:
+        return expectStates(context, fields);
+      case requests.listRetries:
+        return observedByClients(context);
       case requests.endTransaction:
         return this.transactions.expectEnd(fields);
       case requests.pollTransactionChecks:

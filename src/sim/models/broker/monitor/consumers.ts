@@ -13,6 +13,7 @@ import { ConsumerGroupModel, settingsOf } from "./groups.ts";
 import type { Expectation, MonitoredLink, RequestObserver } from "./link.ts";
 import type { Write } from "./log-tap.ts";
 import { offsetFields } from "./reads.ts";
+import { expectStart } from "./repairs.ts";
 import { ResetModel } from "./resets.ts";
 
 const commitTicksMax = 2;
@@ -82,6 +83,7 @@ export class ConsumerModel {
       case requests.popMessage:
       case requests.updateConsumerOffset:
       case requests.sendMessageBack:
+      case requests.startGroup:
         return this.admit(link, request);
       default:
         return undefined;
@@ -100,6 +102,8 @@ export class ConsumerModel {
         : this.commit(fields, this.isConsumer(link, fields));
     if (code === requests.sendMessageBack)
       return retried !== undefined && settings.retryQueueNums === 0 ? success : undefined;
+    if (code === requests.startGroup) return expectStart(context, fields);
+    const isRepair = fields["isRepair"] === "true" && topic === `%DLQ%${group}`;
     const member = context
       .clients()
       .consumers(group)
@@ -108,7 +112,7 @@ export class ConsumerModel {
     const isReadable = ((context.state().topics.get(topic)?.permission ?? 4) & 4) !== 0;
     if (code === requests.popMessage && fields["awaitResume"] === "true" && !settings.consumeEnable)
       return undefined;
-    if (isBarred || !isReadable || !settings.consumeEnable)
+    if (isBarred || !isReadable || (!settings.consumeEnable && !isRepair))
       return { ...forbidden, fields: { paused: "true" } };
     return code === requests.popMessage ? undefined : this.pull(link, fields);
   }

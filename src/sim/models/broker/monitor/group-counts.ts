@@ -1,9 +1,12 @@
 import { codes } from "../model/codes.ts";
+import type { Fields } from "../model/frames.ts";
 import type { Expected } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
+import { settingsOf } from "./groups.ts";
 
-/** The counts of one ordinary topic. */
-export function expectCounts(context: MonitorContext, topic: string): Expected {
+/** The counts of one ordinary topic. Those of a whole group are compared at the clients. */
+export function expectCounts(context: MonitorContext, { topic, consumerGroup }: Fields): Expected {
+  if (topic === undefined) return { code: codes.success, hasAnyBody: true };
   const state = context.state();
   const waitingIn = (group: string, name: string): number =>
     state.readQueues(name).reduce((sum, { id, first, all }) => {
@@ -14,7 +17,11 @@ export function expectCounts(context: MonitorContext, topic: string): Expected {
   const readers = [...state.offsets.values(), ...state.subscriptions.values()].filter(
     (one) => one.topic === topic,
   );
-  const groups = state.topics.has(topic) ? [...new Set(readers.map(({ group }) => group))].sort() : [];
+  const groups = state.topics.has(topic)
+    ? consumerGroup === undefined
+      ? [...new Set(readers.map(({ group }) => group))].sort()
+      : [consumerGroup]
+    : [];
   const counts = groups.map((group) => {
     const [all, waiting] = [state.repeatable(group, topic), waitingIn(group, topic)];
     const open = all.filter(({ stage }) => stage === undefined);
@@ -27,16 +34,29 @@ export function expectCounts(context: MonitorContext, topic: string): Expected {
         !state.isOrphan(id, message)
       );
     });
+    const dead = state.deadLetters(group);
+    const due = state.readQueues(`%RETRY%${group}`).flatMap((queue) => state.undelivered(group, queue));
     const limit = context.unacknowledgedMax;
     return {
       group,
       topic,
       waiting: waiting + all.length - open.length,
       inFlight,
-      retrying: open.length - inFlight + scheduled.length,
-      dead: waitingIn(group, `%DLQ%${group}`) + openIn(group, `%DLQ%${group}`),
+      retrying:
+        open.length - inFlight + scheduled.length + due.filter(({ origin }) => origin === topic).length,
+      dead: dead.length,
+      deadOfTopic: dead.filter(({ origin = topic }) => origin === topic).length,
+      isPaused: !settingsOf(context, group).consumeEnable,
       isStopped: waiting > 0 && openIn(group, topic) >= limit,
     };
   });
-  return { code: codes.success, json: { counts, isTruncated: false } };
+  const delayed = [...state.delayed.keys()].filter((id) => {
+    const message = context.history.messages.get(id);
+    return state.countedDelays.has(id) && message?.topic === topic && !state.isOrphan(id, message);
+  });
+  const scheduled = delayed.length === 0 ? [] : [[topic, delayed.length]];
+  return {
+    code: codes.success,
+    json: { counts, ...(state.format >= 5 && { scheduled }), isTruncated: false },
+  };
 }

@@ -48,6 +48,7 @@ interface Pop {
   /** Whether an append may have been made for it. */
   hasAppended: boolean;
   readonly id: string | undefined;
+  readonly isRepair: boolean;
   isWithdrawn: boolean;
   /** Counts down once its connection has closed. */
   ticksLeft?: number;
@@ -117,7 +118,8 @@ export class PopModel {
   private get isPaused(): boolean {
     const { context, group, topic } = this;
     const permission = context.state().topics.get(topic)?.permission ?? 4;
-    return (permission & 4) === 0 || !settingsOf(context, group).consumeEnable;
+    const isRepair = topic === `%DLQ%${group}` && [...this.pops].some((pop) => pop.isRepair);
+    return (permission & 4) === 0 || (!settingsOf(context, group).consumeEnable && !isRepair);
   }
 
   /** A consumer has not started a message, whose lease may have ended meanwhile. */
@@ -224,6 +226,7 @@ export class PopModel {
       failures: [],
       hasAppended: false,
       id: popId,
+      isRepair: fields["isRepair"] === "true",
       isWithdrawn: false,
     };
     this.pops.add(pop);
@@ -325,7 +328,12 @@ export class PopModel {
         receipt.replace(/:(\d+):/, (_, offset) => `:${(bases.get(receipt) ?? 0) + Number(offset)}:`),
       )
       .join(" ");
-    return mismatch(response, { code: codes.success, fields: { receipts: inOrder }, messages });
+    // The checker `queue-repair` observes errors at the clients.
+    const { failures: _, ...fields } = response.fields;
+    return mismatch(
+      { ...response, fields },
+      { code: codes.success, fields: { receipts: inOrder }, messages },
+    );
   }
 
   /** As `LogObserver.unannounced`. */
@@ -365,7 +373,13 @@ export class PopModel {
     this.endGrant(text);
     if (message === undefined || pops.every((pop) => settles.attempt <= this.attemptsMaxOf(pop)))
       return `${text} becomes a dead letter, but is not out of attempts`;
-    const expected = copyCommand(this.context, message, `%DLQ%${this.group}`, { settles });
+    const expected = copyCommand(
+      this.context,
+      message,
+      `%DLQ%${this.group}`,
+      { settles },
+      settles.attempt - 1,
+    );
     return difference("dead letter", command, expected) ?? (() => undefined);
   }
 

@@ -163,7 +163,7 @@ function viewOfState(state: BrokerState): View {
 function readOutcome({ kind }: Command, bytes: Uint8Array): Outcome {
   if (kind === "take") return parse(bytes);
   if (kind === "acknowledgements") return Array.from(bytes, (byte) => byte === 1);
-  if (kind === "receipt") return bytes[0] === 1;
+  if (kind === "receipt" || kind === "discard") return bytes[0] === 1;
   if (kind === "topic" && bytes.length > 0) return "stale";
   if (kind !== "message") return undefined;
   return bytes.length === 8

@@ -101,24 +101,23 @@ function withPoppedAttempts(context: MonitorContext, group: string, message: Mes
   return { ...message, reconsumed: popped?.attempt ?? message.reconsumed };
 }
 
-function replayOf(
+export function replayOf(
   context: MonitorContext,
   { AccessKey = "" }: Fields,
   message: Message,
-  settles: Receipt,
+  group: string,
+  note: MessageNote,
 ): Command | Expected {
   const [origin, rights, topic] = [
     message.properties["RETRY_TOPIC"],
     rightsByAccount.get(AccessKey),
-    `%RETRY%${settles.group}`,
+    `%RETRY%${group}`,
   ];
   if (rights !== undefined && !mayRead(rights, message)) return forbidden;
   if (origin === undefined) return { code: codes.illegalMessage };
-  if (!context.state().topics.has(origin) || !context.state().topicsOf(settles.group).includes(origin))
+  if (!context.state().topics.has(origin) || !context.state().topicsOf(group).includes(origin))
     return noTopic;
-  return context.state().admitsTopic(topic)
-    ? copyCommand(context, message, topic, { settles }, 0)
-    : forbidden;
+  return context.state().admitsTopic(topic) ? copyCommand(context, message, topic, note, 0) : forbidden;
 }
 
 /**
@@ -142,7 +141,8 @@ export function expectSendBack(context: MonitorContext, fields: Fields, isReplay
     if (stored === undefined) return missing;
     const message =
       receipt === undefined ? withPoppedAttempts(context, fields["group"] ?? "", stored) : stored;
-    if (isReplay && receipt !== undefined) return replayOf(context, fields, message, receipt);
+    if (isReplay && receipt !== undefined)
+      return replayOf(context, fields, message, receipt.group, { settles: receipt });
     if (receipt === undefined && (message.sysFlag & messageFlags.transaction) === messageFlags.prepared)
       return { code: codes.systemError };
     const level = Number(fields["delayLevel"] ?? 0);
@@ -160,6 +160,7 @@ export function expectSendBack(context: MonitorContext, fields: Fields, isReplay
       message,
       topic,
       receipt !== undefined ? { settles: receipt } : isDead ? {} : { due, queues: retryQueueNums || 1 },
+      receipt?.attempt,
     );
   };
   const write: Write = { commands: () => [plan()].filter((one) => "kind" in one) };
