@@ -4,12 +4,14 @@ import { jobQueues } from "#sim/models/queue/job-queues";
 import { brokerScenario } from "./support/service-scenario.ts";
 
 /**
- * The real queue client, under the brokers' faults. The retention time does not pass, as it does in `job-retention`.
+ * The real queue client on two broker groups, under the brokers' faults. The retention time does not pass, as it does in `job-retention`.
  * Clocks are wrong by seconds at most, because a lease or a delay lasts until a time on the leader's clock.
  */
 export const jobQueue: Scenario = brokerScenario({
   name: "job-queue",
   summary: "queue workers crash and stall while their brokers fail",
+  roles: { broker: 3, names: 1, second: [1, 3] },
+  rolesMin: { broker: 1, second: 0 },
   createService: jobQueues,
   duration: 12 * second,
   faults: {

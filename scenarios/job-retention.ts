@@ -7,5 +7,7 @@ export const jobRetention: Scenario = {
   ...jobQueue,
   name: "job-retention",
   summary: "queue workers stop for longer than the retention time",
+  roles: { broker: 3, names: 1 },
+  rolesMin: { broker: 1 },
   createService,
 };

@@ -428,6 +428,14 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "No job is first delivered before the previous job of its key is settled.",
   },
+  "queue-exclusion": {
+    subject: "service",
+    sentence: "No two jobs of a key run at once while their leases last.",
+  },
+  "queue-independence": {
+    subject: "service",
+    sentence: "The jobs of a healthy key are completed, however long other keys fail.",
+  },
   "queue-lease": {
     subject: "service",
     sentence: "No handler has a live signal after its job has been delivered again.",

@@ -12,6 +12,7 @@ import { type BrokerRun, brokerPort, brokerRole, nameServerRole, servicePort } f
 import { readMessage } from "./model/messages.ts";
 import { StateModel } from "./model/state.ts";
 import { ForwardingModel } from "./monitor/forwarding.ts";
+import { secondGroupRole } from "./second-group.ts";
 import { drawSetup, type FixedSetup } from "./setup.ts";
 import { Administrator } from "./workload/administrator.ts";
 import { sendEdgeCases, sendLargest } from "./workload/boundaries.ts";
@@ -86,7 +87,11 @@ export class BrokerGroups implements SimService {
       groups: new Map(),
       nameServers: new Map(),
     };
-    this.roles = { broker: brokerRole(this.run), names: nameServerRole(this.run) };
+    this.roles = {
+      broker: brokerRole(this.run),
+      names: nameServerRole(this.run),
+      second: secondGroupRole(this.run),
+    };
   }
 
   get acked(): number {

@@ -12,6 +12,8 @@ const explanations = {
     "While the brokers are healthy and a client is not paused, it wastes no delivery, and few of its sends have an unknown outcome.",
   "queue-order":
     "No job is first delivered before its key's predecessor is completed or has become a dead letter.",
+  "queue-exclusion": "No two jobs of a key run at once in a group while their leases last.",
+  "queue-independence": "The jobs of a healthy key are completed, however long other keys fail.",
   "queue-retention":
     "Without a limit, no job expires before every group has finished it, and no dead letter expires.",
   "queue-worker":
@@ -44,7 +46,7 @@ export class JobHistory {
   readonly jobs: TrackedJob[] = [];
   acked = 0;
   private readonly world: ServiceWorld;
-  private readonly topic: string;
+  readonly topic: string;
   private readonly groups: readonly string[];
   private observations = 0;
   /** After this observation, dead letters are delivered again. */

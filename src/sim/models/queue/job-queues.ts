@@ -12,8 +12,11 @@ import { TopicLeaders } from "../../../core/queue/topic-leaders.ts";
 import type { CreateService, ServiceWorld } from "../../engine/service.ts";
 import { BrokerGroups } from "../broker/brokers.ts";
 import { groupName } from "../broker/describe.ts";
+import { secondGroupName } from "../broker/second-group.ts";
 import { JobHistory, type TrackedJob } from "./job-history.ts";
 import { type HandlerPlan, SupervisedWorker } from "./job-workers.ts";
+import { KeyExclusion } from "./key-exclusion.ts";
+import { KeyProbe } from "./key-probe.ts";
 import { plainBrokers, QueueProcess } from "./queue-process.ts";
 
 const topic = "jobs";
@@ -26,6 +29,8 @@ const busyTime: Micros = 2_200 * millisecond;
 const probeDelayMs = 1_000;
 /** Longer than a lease, so that a retry is not mistaken for an expiry. */
 const probeBackoffMs = 2 * leaseMs;
+/** The jobs of such keys fail for as long as the faults last, and wait seconds for each retry. */
+const downSuffix = "-down";
 /** Clocks drift. */
 const tolerance = 0.9;
 
@@ -38,12 +43,13 @@ interface Probe {
   readonly leases: Lease[];
 }
 
-/** The real queue client on a broker group: producers, workers that crash and stall, and an operator. */
+/** The real queue client on two broker groups: producers, workers that crash and stall, and an operator. */
 class JobQueues extends BrokerGroups {
   readonly restWithin: Micros = 120 * second;
   private readonly world: ServiceWorld;
   private readonly history: JobHistory;
   private readonly workers: SupervisedWorker[] = [];
+  private readonly keyProbe: KeyProbe;
   private activeProbe: Probe | undefined;
   private crasherBatch: readonly TrackedJob[] = [];
   private idPrefixes = 0;
@@ -54,6 +60,7 @@ class JobQueues extends BrokerGroups {
     super(world, plainBrokers);
     this.world = world;
     this.history = new JobHistory(world, topic, groups);
+    this.keyProbe = new KeyProbe(this.history);
   }
 
   override get acked(): number {
@@ -70,6 +77,7 @@ class JobQueues extends BrokerGroups {
     const run = {
       world,
       history,
+      exclusion: new KeyExclusion(history),
       newProcess: () => this.newProcess(),
       isFinished: () => this.clients.isFinished,
       planFor: (group: string, job: TrackedJob, lease: Lease) => this.planFor(group, job, lease),
@@ -86,6 +94,8 @@ class JobQueues extends BrokerGroups {
 
   private *operate(operator: QueueProcess): Task<void> {
     const { context, dice } = operator;
+    // No client can know of a broker group that has never registered.
+    while (!this.isSecondGroupListed()) yield* pause(context.clock, 20 * millisecond);
     yield* new TopicCreation(context, { name: topic, queues: dice.between(1, 4) }).run(() => false);
     for (let count = this.world.clients || 2; count > 0; count--) {
       const process = this.newProcess();
@@ -96,6 +106,14 @@ class JobQueues extends BrokerGroups {
     yield* this.checkFinally(operator);
   }
 
+  private isSecondGroupListed(): boolean {
+    if ((this.world.machines["second"] ?? []).length === 0) return true;
+    const models = Array.from(this.run.nameServers.values(), ({ model }) => model);
+    return [groupName, secondGroupName].every((name) =>
+      models.some((model) => model.leaderOf(name) !== undefined),
+    );
+  }
+
   private producerOf({ context }: QueueProcess): Producer {
     return new Producer(context, () => (++this.idPrefixes).toString(16).padStart(20, "0"));
   }
@@ -104,13 +122,16 @@ class JobQueues extends BrokerGroups {
   private *produce(process: QueueProcess): Task<void> {
     const { dice, context, host } = process;
     const producer = this.producerOf(process);
+    const keys = [0, 1, 2].map((number) => `${host.name}-${number}`);
+    // Such a key lets no change of the number of queues succeed.
+    if (dice.oneIn(3)) keys.push(host.name + downSuffix);
     while (!this.clients.isFinished) {
       const isBusy = this.world.now() % period < busyTime && !this.world.isIdle();
       for (let left = isBusy ? dice.pick([1, 1, 2, 6]) : 0; left > 0; left--) {
         const job = this.history.add(
           {
             data: new Uint8Array(dice.pick([0, 10, 300])).fill(dice.below(256)),
-            key: dice.oneIn(3) ? undefined : `${host.name}-${dice.below(3)}`,
+            key: dice.oneIn(3) ? undefined : dice.pick(keys),
             delayMs: dice.oneIn(12) ? dice.between(1, 2_000) : undefined,
           },
           dice.oneIn(25),
@@ -185,6 +206,9 @@ class JobQueues extends BrokerGroups {
     // Duplicates, and jobs whose send had an unknown outcome, may still be on their way to the dead letters.
     yield* this.runProbe(operator);
     yield* this.runCrasher(operator);
+    this.finalStep = "healthy keys pass failing ones";
+    yield* this.keyProbe.run(operator, this.producerOf(operator));
+    yield* this.until(operator, () => history.unfinished(true));
     yield* this.readDeadLetters(operator);
     history.beginReplay();
     for (const group of groups) {
@@ -265,7 +289,9 @@ class JobQueues extends BrokerGroups {
         ? { time: millisecond, result: { kind: "crashed" } }
         : { time: 20 * millisecond, result: { kind: "completed" } };
     const { activeProbe: probe, world } = this;
-    if (probe?.job !== job) return undefined;
+    if (job.key?.endsWith(downSuffix) && !this.clients.isFinished)
+      return { time: 0, result: { kind: "failed", backoffMs: 2_000 * lease.attempt } };
+    if (probe?.job !== job) return this.keyProbe.planFor(job);
     if (world.now() < (probe.notBefore.get(group) as Micros))
       this.history.fail("queue-worker", job, `reaches ${group} too early for attempt ${lease.attempt}`);
     if (group !== groups[0]) return { time: 0, result: { kind: "completed" } };

@@ -5,6 +5,7 @@ import { type JobResult, Worker, type WorkerSettings } from "../../../core/queue
 import type { ServiceWorld } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
 import type { JobHistory, TrackedJob } from "./job-history.ts";
+import type { KeyExclusion } from "./key-exclusion.ts";
 import type { QueueProcess } from "./queue-process.ts";
 
 /** How a handler behaves. */
@@ -16,6 +17,7 @@ export interface HandlerPlan {
 export interface WorkerRun {
   readonly world: ServiceWorld;
   readonly history: JobHistory;
+  readonly exclusion?: KeyExclusion;
   newProcess(): QueueProcess;
   /** Whether the faults have ended. */
   isFinished(): boolean;
@@ -123,6 +125,7 @@ export class SupervisedWorker {
         values: { group, attempt: lease.attempt },
       });
     emit("starts");
+    const ended = this.run.exclusion?.started(group, job, lease);
     process.after(time, () => {
       if (result.kind === "crashed") {
         process.crash();
@@ -131,6 +134,7 @@ export class SupervisedWorker {
       emit(result.kind === "completed" ? "completes" : "fails");
       if (result.kind === "completed") history.completed(group, job);
       done(result);
+      ended?.();
     });
   }
 
