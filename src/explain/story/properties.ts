@@ -436,6 +436,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "The jobs of a healthy key are completed, however long other keys fail.",
   },
+  "queue-pause": {
+    subject: "service",
+    sentence: "A job that is sent while its group is paused does not start until the group is resumed.",
+  },
   "queue-lease": {
     subject: "service",
     sentence: "No handler has a live signal after its job has been delivered again.",

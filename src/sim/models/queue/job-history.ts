@@ -14,6 +14,7 @@ const explanations = {
     "No job is first delivered before its key's predecessor is completed or has become a dead letter.",
   "queue-exclusion": "No two jobs of a key run at once in a group while their leases last.",
   "queue-independence": "The jobs of a healthy key are completed, however long other keys fail.",
+  "queue-pause": "A job that is sent while its group is paused does not start until the group is resumed.",
   "queue-retention":
     "Without a limit, no job expires before every group has finished it, and no dead letter expires.",
   "queue-worker":
@@ -26,6 +27,8 @@ interface Handling {
   firstCompletedAt: number | undefined;
   runs: number;
   isDead: boolean;
+  /** After this observation, an operator may have replayed it alone. */
+  replayedAt: number | undefined;
 }
 
 export interface TrackedJob extends NewJob {
@@ -47,7 +50,9 @@ export class JobHistory {
   acked = 0;
   private readonly world: ServiceWorld;
   readonly topic: string;
-  private readonly groups: readonly string[];
+  readonly groups: readonly string[];
+  /** For each group that is certainly paused, the first job that was sent since. */
+  private readonly pausedFrom = new Map<string, number>();
   private observations = 0;
   /** After this observation, dead letters are delivered again. */
   private replayedAt = Number.POSITIVE_INFINITY;
@@ -72,6 +77,7 @@ export class JobHistory {
       firstCompletedAt: undefined,
       runs: 0,
       isDead: false,
+      replayedAt: undefined,
     });
     const tracked: TrackedJob = {
       ...job,
@@ -122,6 +128,8 @@ export class JobHistory {
     const handling = this.handlingOf(job, group);
     handling.firstStartedAt ??= ++this.observations;
     handling.runs += 1;
+    if (job.serial >= (this.pausedFrom.get(group) ?? Number.POSITIVE_INFINITY))
+      this.fail("queue-pause", job, `starts while ${group} is paused`);
     return job;
   }
 
@@ -129,9 +137,23 @@ export class JobHistory {
     this.handlingOf(job, group).firstCompletedAt ??= ++this.observations;
   }
 
-  foundDead(group: string, received: StoredJob): void {
+  foundDead(group: string, received: StoredJob): TrackedJob | undefined {
     const job = this.identify(received);
     if (job !== undefined) this.handlingOf(job, group).isDead = true;
+    return job;
+  }
+
+  paused(group: string): void {
+    this.pausedFrom.set(group, this.jobs.length);
+  }
+
+  resumes(group: string): void {
+    this.pausedFrom.delete(group);
+  }
+
+  /** Call before a single replay. */
+  replays(group: string, job: TrackedJob): void {
+    this.handlingOf(job, group).replayedAt ??= this.observations;
   }
 
   /** Describes a stored job that a group has not completed. @param isDeadEnough a dead letter counts as finished. */
@@ -176,7 +198,8 @@ export class JobHistory {
       const before = this.handlingOf(predecessor, group);
       // No client sees when a job dies, but until the replay no handler of the dead job may start for the first time.
       const isSettled = before.isDead
-        ? (before.firstStartedAt ?? 0) < firstStartedAt || (before.firstStartedAt ?? 0) > this.replayedAt
+        ? (before.firstStartedAt ?? 0) < firstStartedAt ||
+          (before.firstStartedAt ?? 0) > (before.replayedAt ?? this.replayedAt)
         : (before.firstCompletedAt ?? Number.POSITIVE_INFINITY) < firstStartedAt;
       if (!isSettled)
         this.fail(

@@ -1,4 +1,4 @@
-import { runSteps, type Task, wait } from "../../../core/base/task.ts";
+import { forEachConcurrently, runSteps, type Task, wait } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { fixedTopicFields, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { pause } from "../../../core/io/pause.ts";
@@ -14,6 +14,7 @@ import { BrokerGroups } from "../broker/brokers.ts";
 import { groupName } from "../broker/describe.ts";
 import { secondGroupName } from "../broker/second-group.ts";
 import { JobHistory, type TrackedJob } from "./job-history.ts";
+import { JobOperator } from "./job-operator.ts";
 import { type HandlerPlan, SupervisedWorker } from "./job-workers.ts";
 import { KeyExclusion } from "./key-exclusion.ts";
 import { KeyProbe } from "./key-probe.ts";
@@ -102,7 +103,15 @@ class JobQueues extends BrokerGroups {
       process.after(0, () => runSteps(this.produce(process)));
     }
     this.finalStep = "the operator's last request ends";
-    yield* this.changeQueueCounts(operator);
+    const repairs = new JobOperator(operator, this.history);
+    const tasks = [
+      this.changeQueueCounts(operator),
+      repairs.run(
+        () => this.clients.isFinished,
+        () => this.world.isIdle(),
+      ),
+    ];
+    yield* forEachConcurrently(tasks, tasks.length, (task) => task);
     yield* this.checkFinally(operator);
   }
 
@@ -198,6 +207,8 @@ class JobQueues extends BrokerGroups {
     // A pop on a half-open connection would take the probe's first attempt.
     this.finalStep = "the pops from the time of the faults expire";
     yield* pause(operator.context.clock, pollTime + 4 * second);
+    // A late copy of a request may have paused a group again.
+    for (const group of groups) yield* new JobOperator(operator, history).setPaused(group, false);
     yield* this.until(
       operator,
       () => history.unfinished(true),
@@ -208,6 +219,8 @@ class JobQueues extends BrokerGroups {
     yield* this.runCrasher(operator);
     this.finalStep = "healthy keys pass failing ones";
     yield* this.keyProbe.run(operator, this.producerOf(operator));
+    this.finalStep = "a replayed job waits for its key";
+    yield* this.keyProbe.replay(operator, this.producerOf(operator));
     yield* this.until(operator, () => history.unfinished(true));
     yield* this.readDeadLetters(operator);
     history.beginReplay();
@@ -226,13 +239,8 @@ class JobQueues extends BrokerGroups {
     this.finalStep = undefined;
   }
 
-  private *readDeadLetters({ context }: QueueProcess): Task<void> {
-    for (const group of groups) {
-      const letters = new DeadLetters(context, group);
-      for (let jobs = yield* letters.readNext(); jobs !== undefined; jobs = yield* letters.readNext())
-        for (const job of jobs) this.history.foundDead(group, job);
-      letters.close();
-    }
+  private *readDeadLetters(process: QueueProcess): Task<void> {
+    for (const group of groups) yield* new JobOperator(process, this.history).readDeadLetters(group);
   }
 
   /** The probe is delayed, outlasts several leases, and then fails at every attempt. */
@@ -291,7 +299,7 @@ class JobQueues extends BrokerGroups {
     const { activeProbe: probe, world } = this;
     if (job.key?.endsWith(downSuffix) && !this.clients.isFinished)
       return { time: 0, result: { kind: "failed", backoffMs: 2_000 * lease.attempt } };
-    if (probe?.job !== job) return this.keyProbe.planFor(job);
+    if (probe?.job !== job) return this.keyProbe.planFor(group, job);
     if (world.now() < (probe.notBefore.get(group) as Micros))
       this.history.fail("queue-worker", job, `reaches ${group} too early for attempt ${lease.attempt}`);
     if (group !== groups[0]) return { time: 0, result: { kind: "completed" } };

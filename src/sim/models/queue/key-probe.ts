@@ -3,6 +3,7 @@ import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { pause } from "../../../core/io/pause.ts";
 import type { Producer } from "../../../core/queue/producer.ts";
 import type { JobHistory, TrackedJob } from "./job-history.ts";
+import { JobOperator } from "./job-operator.ts";
 import type { HandlerPlan } from "./job-workers.ts";
 import type { QueueProcess } from "./queue-process.ts";
 
@@ -12,17 +13,25 @@ const progressTime: Micros = 6 * second;
 /** The failing keys are held for longer than the healthy ones may take. */
 const backoffMs = 7_000;
 
-/** After the faults: some keys fail for a long time, and the healthy keys that were sent after them must complete. */
+/** Long enough for a replay, and shorter than a lease. */
+const replayTime: Micros = second;
+
+/** Creates the situations in which keys matter, after the faults, when the timing is known. */
 export class KeyProbe {
   private readonly history: JobHistory;
   private readonly failing = new Set<TrackedJob>();
   private isOver = false;
+  /** Two jobs of one key. */
+  private pair: readonly TrackedJob[] = [];
 
   constructor(history: JobHistory) {
     this.history = history;
   }
 
-  planFor(job: TrackedJob): HandlerPlan | undefined {
+  planFor(group: string, job: TrackedJob): HandlerPlan | undefined {
+    if (job === this.pair[1]) return { time: replayTime, result: { kind: "completed" } };
+    if (job === this.pair[0] && this.history.handlingOf(job, group).runs === 1)
+      return { time: 0, result: { kind: "refused", backoffMs: 0 } };
     return this.failing.has(job) && !this.isOver
       ? { time: 0, result: { kind: "failed", backoffMs } }
       : undefined;
@@ -47,6 +56,7 @@ export class KeyProbe {
     });
   }
 
+  /** Some keys fail for a long time, and the healthy keys that were sent after them must complete. */
   *run({ context }: QueueProcess, producer: Producer): Task<void> {
     const { clock } = context;
     const failing = this.jobsOf("failing");
@@ -62,5 +72,21 @@ export class KeyProbe {
     if (job !== undefined)
       this.history.fail("queue-independence", job, `of the key ${job.key} is held back by failing keys`);
     this.isOver = true;
+  }
+
+  /** A dead letter is replayed while the next job of its key runs. `KeyExclusion` checks that it waits. */
+  *replay(process: QueueProcess, producer: Producer): Task<void> {
+    const { history } = this;
+    const add = (): TrackedJob => history.add({ data: new Uint8Array(1), key: "replayed" }, false);
+    const [dead, next] = [add(), add()];
+    this.pair = [dead, next];
+    yield* this.sendAll(producer, this.pair);
+    const operator = new JobOperator(process, history);
+    for (const group of history.groups) {
+      while (history.handlingOf(next, group).runs === 0)
+        yield* pause(process.context.clock, 50 * millisecond);
+      yield* operator.readDeadLetters(group);
+      yield* operator.replay(group, dead);
+    }
   }
 }

@@ -25,7 +25,7 @@ import {
   notServing,
   outcomeUnknown,
 } from "../model/responses.ts";
-import { isDue, receiptRange } from "../model/state.ts";
+import { isDue, marksOf, receiptRange } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 import { invalidFilter, skipsAsFiltered } from "./filters.ts";
 import { settingsOf } from "./groups.ts";
@@ -88,6 +88,8 @@ export class PopModel {
   private appends = 0;
   private appendsInFlight = 0;
   private readonly takesInFlight = new Set<Take>();
+  /** Those among them that pass blocked messages. What they deliver depends on the entries before them. */
+  private readonly passingTakes = new Set<Take>();
   /** A take in flight that began alone, and has room for all that its scans have found. */
   private exhaustiveTake: Take | undefined;
 
@@ -156,7 +158,8 @@ export class PopModel {
    */
   private hasMessageFor({ filter }: Pop): boolean {
     const { context, group, topic, takesInFlight } = this;
-    if (this.isPaused) return false;
+    // A pop does not repeat the search of a take that passes blocked messages. It is woken when that is applied.
+    if (this.isPaused || this.passingTakes.size > 0) return false;
     if (takesInFlight.size > 0 && (filter !== "all" || this.hasExpiredHolder())) return false;
     const claimed = [...takesInFlight].reduce((sum, { countMax }) => sum + countMax, 0);
     return context
@@ -414,11 +417,13 @@ export class PopModel {
       return "the take does not carry the limit of this broker";
     if (this.isStarvedByRetries(take)) return "two takes in a row go to retries, while new messages wait";
     if (this.isRedundant(take)) return "the take can deliver only what a take in flight delivers";
-    if (this.takesInFlight.size === 0 && take.scans && countAccepted(take.scans) <= take.countMax)
+    if (this.passesBlocked(take)) this.passingTakes.add(take);
+    else if (this.takesInFlight.size === 0 && take.scans && countAccepted(take.scans) <= take.countMax)
       this.exhaustiveTake = take;
     this.takesInFlight.add(take);
     return this.track(pops, (result) => {
       this.takesInFlight.delete(take);
+      this.passingTakes.delete(take);
       if (this.exhaustiveTake === take) this.exhaustiveTake = undefined;
       if (!("stored" in result)) return;
       if (result.stored[0]?.isReported === true)
@@ -433,6 +438,12 @@ export class PopModel {
         );
       else for (const { failures } of pops) failures.push(outcomeUnknown);
     });
+  }
+
+  private passesBlocked({ scans = [] }: Take): boolean {
+    const orders = scans.flatMap(marksOf).filter((mark) => mark > 0);
+    const held = this.context.state().repeatable(this.group, this.topic);
+    return new Set(orders).size < orders.length || held.some(({ order }) => orders.includes(order ?? 0));
   }
 
   private isStarvedByRetries({ now, countMax, prefersNew, openMax, scans = [] }: Take): boolean {
