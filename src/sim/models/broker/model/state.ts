@@ -20,7 +20,7 @@ import type { QueueStart } from "../../../../core/broker/state/queues.ts";
 import type { Adoption, Scan, Take } from "../../../../core/broker/state/takes.ts";
 import { type Command, plainTopic } from "./commands.ts";
 import { GroupTable } from "./groups.ts";
-import { hash, type Message } from "./messages.ts";
+import { hash, type Message, type MessageFilter, selects } from "./messages.ts";
 import { isMisplaced, isRemapped, isUnsafe } from "./placement.ts";
 import { TransactionsModel } from "./transactions.ts";
 import { groupsOf, undeliveredFrom, wouldLose } from "./unfinished.ts";
@@ -115,7 +115,12 @@ interface Window {
 export const marksOf = ({ runs }: Pick<Scan, "runs">): readonly number[] =>
   runs.flatMap((count, at) => (at % 2 === 0 ? Array<number>(count).fill(runs[at + 1] ?? 0) : []));
 
-const wholeOf = (queue: Queue): Window => ({ queue, from: 0, end: queue.all.length });
+const wholeOf = (queue: Queue, filter: MessageFilter): Window => ({
+  queue,
+  from: 0,
+  end: queue.all.length,
+  ...(filter !== "all" && { marks: queue.all.map(({ message }) => (selects(filter, message) ? 0 : -1)) }),
+});
 
 /** A scan gives the extent and, for an SQL filter, the skips. The tags and message groups are the model's own. */
 function windowsOf(
@@ -689,7 +694,7 @@ export class StateModel {
     ];
   }
 
-  /** Whether pops without a filter would receive more than `count` messages. `only` names a queue, whose new messages alone count. */
+  /** Whether pops with a filter would receive more than `count` messages. `only` names a queue, whose new messages alone count. */
   canDeliverMore(
     count: number,
     {
@@ -698,7 +703,8 @@ export class StateModel {
       now,
       only,
       openMax,
-    }: { group: string; topic: string; now: number; only?: number; openMax: number },
+      filter = "all",
+    }: { group: string; topic: string; now: number; only?: number; openMax: number; filter?: MessageFilter },
   ): boolean {
     const { next, open } = this.subscription(group, topic) ?? {
       next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
@@ -722,8 +728,12 @@ export class StateModel {
     };
     const retries = this.subscription(group, `%RETRY%${group}`);
     return (
-      this.deliver(copy, retries && { ...retries, open: copyOf(retries.open) }, take, queues.map(wholeOf))
-        .length > count
+      this.deliver(
+        copy,
+        retries && { ...retries, open: copyOf(retries.open) },
+        take,
+        queues.map((queue) => wholeOf(queue, filter)),
+      ).length > count
     );
   }
 

@@ -156,15 +156,14 @@ export class PopModel {
    * Whether the takes in flight leave a message for a pop. A filter may reject all that they leave. A message that has
    * expired in flight holds back its message group until such a take is applied.
    */
-  private hasMessageFor({ filter }: Pop): boolean {
+  private hasMessageFor({ filter }: Pop, countsRejected = true): boolean {
     const { context, group, topic, takesInFlight } = this;
     // A pop does not repeat the search of a take that passes blocked messages. It is woken when that is applied.
     if (this.isPaused || this.passingTakes.size > 0) return false;
     if (takesInFlight.size > 0 && (filter !== "all" || this.hasExpiredHolder())) return false;
     const claimed = [...takesInFlight].reduce((sum, { countMax }) => sum + countMax, 0);
-    return context
-      .state()
-      .canDeliverMore(claimed, { group, topic, now: context.nowMs(), openMax: context.unacknowledgedMax });
+    const take = { group, topic, now: context.nowMs(), openMax: context.unacknowledgedMax };
+    return context.state().canDeliverMore(claimed, countsRejected ? take : { ...take, filter });
   }
 
   private hasExpiredHolder(): boolean {
@@ -250,7 +249,10 @@ export class PopModel {
           ]);
         if (pop.isWithdrawn) return undefined;
         if (context.monotonic() < deadline) return "no message is reported before the poll time has ended";
-        return isLate || isEmpty() ? undefined : "no message is reported, but one is available";
+        // At the end of its time, a pop leaves the messages that it rejects to the next one.
+        return isLate || isEmpty() || !this.hasMessageFor(pop, false)
+          ? undefined
+          : "no message is reported, but one is available";
       },
       mayWait: () => {
         const isActive = this.appendsInFlight > 0 || appends !== this.appends || context.log.reads > 0;
