@@ -34,6 +34,17 @@ export const holderOf = ({ group, topic }: Subscription, { origin }: Pick<Delive
 const poppedOf = (holder: Subscription, { origin }: Pick<Delivery, "origin">): Subscription =>
   origin === undefined ? holder : { group: holder.group, topic: origin };
 
+/** The deliveries that have a key, in one list for each origin. */
+function keyedByTopic(
+  holder: Subscription,
+  deliveries: Iterable<Delivery>,
+): readonly [Subscription, Delivery[]][] {
+  const byOrigin = new Map<string | undefined, Delivery[]>();
+  for (const delivery of deliveries)
+    if (delivery.order !== undefined) byOrigin.getOrInsertComputed(delivery.origin, () => []).push(delivery);
+  return Array.from(byOrigin.values(), (keyed) => [poppedOf(holder, keyed[0] as Delivery), keyed]);
+}
+
 /** One consumer group's progress on one topic. */
 interface Progress {
   /** For each queue, the first offset that has not been delivered yet. Every open delivery is before it. */
@@ -169,10 +180,14 @@ export class Deliveries {
   }
 
   private indexKeys(): void {
-    this.keyLocks = new Map();
+    const byTopic = new Map<string, Delivery[][]>();
     for (const holder of this.subscriptions())
-      for (const delivery of this.of(holder.group, holder.topic)?.open.values() ?? [])
-        this.locksFor(holder, delivery)?.add(delivery);
+      for (const [popped, keyed] of keyedByTopic(
+        holder,
+        this.of(holder.group, holder.topic)?.open.values() ?? [],
+      ))
+        byTopic.getOrInsertComputed(subscriptionKey(popped), () => []).push(keyed);
+    this.keyLocks = new Map(Array.from(byTopic, ([key, parts]) => [key, new KeyLocks(parts.flat())]));
   }
 
   /** Undefined for a message without a key, and before format 5. */
@@ -182,22 +197,24 @@ export class Deliveries {
     return this.keyLocks?.getOrInsertComputed(key, () => new KeyLocks());
   }
 
-  /** Passes the keys of closed deliveries on to their next messages. */
+  /** Passes the keys of closed deliveries on to their next messages. @param closed in order, without any between them that stays. */
   private unlock(holder: Subscription, closed: readonly Delivery[]): void {
     const { keyLocks } = this;
     if (keyLocks === undefined) return;
     // All go first, because the next message of a key may be among them.
-    for (const delivery of closed) this.locksFor(holder, delivery)?.delete(delivery);
-    for (const delivery of closed) {
-      if (delivery.order === undefined) continue;
-      const popped = poppedOf(holder, delivery);
+    const freed = keyedByTopic(holder, closed).map(([popped, keyed]) => {
+      const locks = keyLocks.get(subscriptionKey(popped)) as KeyLocks;
+      return { popped, locks, orders: locks.deleteRange(keyed) };
+    });
+    for (const { popped, locks, orders } of freed) {
       const key = subscriptionKey(popped);
-      const locks = keyLocks.get(key);
-      if (locks?.isEmpty) keyLocks.delete(key);
-      const next = locks?.successor(delivery.order);
-      if (next === undefined) continue;
-      const ready = { ...next, stage: "ready", until: this.groups.get(key)?.takenAt ?? 0 } as const;
-      this.put({ group: holder.group, topic: holderOf(popped, next) }, ready, next);
+      if (locks.isEmpty) keyLocks.delete(key);
+      for (const order of orders) {
+        const next = locks.successor(order);
+        if (next === undefined) continue;
+        const ready = { ...next, stage: "ready", until: this.groups.get(key)?.takenAt ?? 0 } as const;
+        this.put({ group: holder.group, topic: holderOf(popped, next) }, ready, next);
+      }
     }
   }
 

@@ -1,5 +1,5 @@
 import { SortedList } from "../../base/sorted-list.ts";
-import type { Delivery } from "./open-deliveries.ts";
+import { bulkShare, byPlace, type Delivery } from "./open-deliveries.ts";
 
 /**
  * A retry or a replayed dead letter is older than the messages that wait in the topic itself. Comparing offsets before
@@ -10,6 +10,8 @@ const byTurn = (a: Delivery, b: Delivery): number =>
   Number(a.origin === undefined) - Number(b.origin === undefined) ||
   a.offset - b.offset ||
   a.queue - b.queue;
+
+const isBlocked = ({ stage }: Delivery): boolean => stage === "blocked";
 
 /** `longest` finds every key that has at least one in this many of the blocked messages. */
 const samplesMax = 16;
@@ -28,6 +30,12 @@ export class KeyLocks {
   /** Between two entries, the key of each has a holder. */
   private readonly blocked = new SortedList<Delivery>(byTurn);
 
+  /** @param deliveries must have keys, as for the other methods. */
+  constructor(deliveries: readonly Delivery[] = []) {
+    this.blocked.fill(deliveries.filter(isBlocked));
+    for (const delivery of deliveries) if (!isBlocked(delivery)) this.add(delivery);
+  }
+
   get isEmpty(): boolean {
     return this.holders.size + this.blocked.size === 0;
   }
@@ -36,19 +44,37 @@ export class KeyLocks {
     return this.holders.has(order);
   }
 
-  /** @param delivery must have a key, as for the other methods. */
   add(delivery: Delivery): void {
     const order = delivery.order as number;
-    if (delivery.stage === "blocked") this.blocked.add(delivery);
+    if (isBlocked(delivery)) this.blocked.add(delivery);
     else this.holders.set(order, (this.holders.get(order) ?? 0) + 1);
   }
 
   delete(delivery: Delivery): void {
-    if (delivery.stage === "blocked") return this.blocked.delete(delivery);
+    if (isBlocked(delivery)) return this.blocked.delete(delivery);
     const order = delivery.order as number;
     const count = this.holders.get(order) as number;
     if (count > 1) this.holders.set(order, count - 1);
     else this.holders.delete(order);
+  }
+
+  /**
+   * @param deliveries all those of one origin between two places, in order.
+   * @returns the keys that they have held.
+   */
+  deleteRange(deliveries: readonly Delivery[]): readonly number[] {
+    const [first, last] = [deliveries[0] as Delivery, deliveries.at(-1) as Delivery];
+    const isBulk = deliveries.length > Math.max(1, this.blocked.size * bulkShare);
+    if (isBulk)
+      this.blocked.deleteAll(
+        (one) => one.origin === first.origin && byPlace(one, first) >= 0 && byPlace(one, last) <= 0,
+      );
+    const orders: number[] = [];
+    for (const delivery of deliveries) {
+      if (!isBlocked(delivery)) orders.push(delivery.order as number);
+      if (!isBulk || !isBlocked(delivery)) this.delete(delivery);
+    }
+    return orders;
   }
 
   /** The message whose turn it is; undefined if the key is held, or none is blocked behind it. */

@@ -46,9 +46,10 @@ export interface DeliveryCopy {
 
 export type Place = Pick<Delivery, "queue" | "offset">;
 
-const byPlace = (a: Place, b: Place): number => a.queue - b.queue || a.offset - b.offset;
+export const byPlace = (a: Place, b: Place): number => a.queue - b.queue || a.offset - b.offset;
 export const byDeadline = (a: Delivery, b: Delivery): number => a.until - b.until || byPlace(a, b);
 const heldKey = ({ queue, order }: Pick<Delivery, "queue" | "order">): string => `${queue}:${order}`;
+const holdsKey = ({ order, stage }: Delivery): boolean => order !== undefined && stage !== "blocked";
 const before =
   (place: Place) =>
   (other: Place): boolean =>
@@ -65,7 +66,7 @@ const isEmpty = ({ leased, failed, blocked, ready }: Deadlines): boolean =>
   leased.size + failed.size + blocked.size + ready.size === 0;
 
 /** From this share of the deliveries on, one pass removes them faster. */
-const bulkShare = 1 / 32;
+export const bulkShare: number = 1 / 32;
 
 /**
  * The index of a consumer group's open deliveries on one topic. It is derived from the replicated state, and only
@@ -145,7 +146,7 @@ export class OpenDeliveries {
 
   add(delivery: Delivery): void {
     this.link(delivery);
-    if (delivery.order !== undefined) this.held.add(heldKey(delivery));
+    if (holdsKey(delivery)) this.held.add(heldKey(delivery));
   }
 
   /** Builds an empty index at once. It sorts the array. */
@@ -157,7 +158,7 @@ export class OpenDeliveries {
       if (!byList.has(list)) byList.set(list, []);
       byList.get(list)?.push(delivery);
       this.linkParked(delivery);
-      if (delivery.order !== undefined) this.held.add(heldKey(delivery));
+      if (holdsKey(delivery)) this.held.add(heldKey(delivery));
     }
     for (const [list, items] of byList) list.fill(items);
   }
@@ -170,7 +171,7 @@ export class OpenDeliveries {
 
   delete(delivery: Delivery): void {
     this.unlink(delivery);
-    if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
+    if (holdsKey(delivery)) this.held.delete(heldKey(delivery));
   }
 
   private deadlineListOf(delivery: Delivery): SortedList<Delivery> {
@@ -226,7 +227,7 @@ export class OpenDeliveries {
     }
     this.all.deleteAll(isDeleted);
     for (const delivery of deliveries) {
-      if (delivery.order !== undefined) this.held.delete(heldKey(delivery));
+      if (holdsKey(delivery)) this.held.delete(heldKey(delivery));
       this.unlinkParked(delivery);
     }
   }
