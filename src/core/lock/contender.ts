@@ -12,7 +12,7 @@ import { contenderPrefix, positionIn, type Queue } from "./lock-znodes.ts";
 import type { RequestWindow } from "./request-window.ts";
 import type { SessionLease } from "./session-lease.ts";
 import type { SharedQueues } from "./shared-queues.ts";
-import type { SharedWatches } from "./shared-watches.ts";
+import type { Change, SharedWatches } from "./shared-watches.ts";
 
 const retryDelays = { min: 20 * millisecond, max: second };
 
@@ -77,6 +77,8 @@ export class Contender implements Caller {
   private owesChild = false;
   /** A znode of this client that was created before its own. Waiting for that saves a burst of callers a list each. */
   private previous: string | undefined;
+  /** What ended its wait for the znode before its own, until it has looked at the queue again. */
+  private change: Change | undefined;
   /** Ends the current `sleep`. */
   private wake: (() => void) | undefined;
 
@@ -94,19 +96,36 @@ export class Contender implements Caller {
    * @throws MetadataFault closed or not-authorised, if the znode may remain for the rest of the session.
    */
   *run(): Task<void> {
-    this.context.order.join(this);
-    while (this.state !== "ended" || this.owesChild) {
-      const place: Place = { prefix: contenderPrefix(this.context.newId()), mayExist: false, isLost: false };
-      this.place = place;
-      try {
-        yield* this.enqueue(place);
-        yield* this.occupy(place);
-      } catch (error) {
-        const fault = asFault(error);
-        if (isTransient(fault)) yield* this.backOff();
-        else this.fail(fault);
-      }
+    const { order, queues } = this.context;
+    order.join(this);
+    queues.join(this.path);
+    try {
+      while (this.state !== "ended" || this.owesChild) yield* this.contend();
+    } finally {
+      queues.leave(this.path);
+    }
+  }
+
+  /** The life of one znode. */
+  private *contend(): Task<void> {
+    const { queues, watches } = this.context;
+    const place: Place = { prefix: contenderPrefix(this.context.newId()), mayExist: false, isLost: false };
+    this.place = place;
+    try {
+      yield* this.enqueue(place);
+      yield* this.occupy(place);
+    } catch (error) {
+      const fault = asFault(error);
+      if (isTransient(fault)) yield* this.backOff();
+      else this.fail(fault);
+    }
+    let change: Change = "other";
+    try {
       if (place.mayExist) yield* this.remove(place);
+      if (place.name !== undefined) queues.deleted(this.path, place.name);
+      change = "removed";
+    } finally {
+      if (place.name !== undefined) watches.report(`${this.path}/${place.name}`, change);
     }
   }
 
@@ -163,7 +182,7 @@ export class Contender implements Caller {
   }
 
   private *enqueue(place: Place): Task<void> {
-    const { metadata, owner, order, window } = this.context;
+    const { metadata, owner, order, window, watches } = this.context;
     const path = `${this.path}/${place.prefix}`;
     const isWanted = (): boolean => this.isKept(place) || this.owesChild;
     const create: Call<string> = (done) => {
@@ -176,7 +195,10 @@ export class Contender implements Caller {
         const created = yield* this.owesChild
           ? this.request(path, create)
           : wait<string | undefined>((done) => window.begin(path, isWanted, create, done));
-        if (created !== undefined) place.name = created.slice(this.path.length + 1);
+        if (created !== undefined) {
+          place.name = created.slice(this.path.length + 1);
+          watches.own(created);
+        }
         this.owesChild = false;
       } catch (fault) {
         if (!isMetadataFault(fault, "no-node")) throw fault;
@@ -226,26 +248,43 @@ export class Contender implements Caller {
 
   /** Takes the lock, or waits until that may be possible. A stale list is safe: those ahead can only leave. */
   private *advance(place: Place, name: string): Task<void> {
-    const { lease, watches } = this.context;
-    const known = this.previous;
+    const { lease, queues, metadata } = this.context;
+    const { previous: own, change } = this;
     this.previous = undefined;
-    if (known !== undefined && this.waits)
-      return yield* this.sleep((done) => watches.onChange(`${this.path}/${known}`, done));
-    const queue = yield* this.queue();
+    this.change = undefined;
+    if (own !== undefined && this.waits) return yield* this.follow(own);
+    const known = this.waits ? queues.known(this.path, name) : undefined;
+    const queue = known ?? (yield* this.queue());
     this.ahead = positionIn(queue, name);
     const previous = queue[this.ahead - 1]?.name;
-    // A deletion of the own znode fires its watch before a list can show it.
+    // A deletion of the own znode fires its watch before any later response. But after a reconnection, missed
+    // notifications arrive in any order, so only a response may grant the lock.
+    if (known !== undefined && previous === undefined && change !== "removed") {
+      const path = `${this.path}/${name}`;
+      yield* this.request<Znode>(path, (done) => metadata.get(path, done));
+    }
     if (place.token === undefined || !this.isKept(place)) return;
     this.backoff.reset();
     if (previous !== undefined && !this.waits)
       this.end(new LockFault("timeout", `lock ${this.path} is held`));
-    else if (previous !== undefined)
-      yield* this.sleep((done) => watches.onChange(`${this.path}/${previous}`, done));
+    else if (previous !== undefined) yield* this.follow(previous);
     else if (!lease.isFresh) yield* this.sleep();
     else {
       this.state = "holding";
       this.events.acquired(place.token);
     }
+  }
+
+  /** Waits until a znode before its own has changed. */
+  private follow(name: string): Task<void> {
+    const { queues, watches } = this.context;
+    return this.sleep((done) =>
+      watches.onChange(`${this.path}/${name}`, (error, change) => {
+        this.change = change;
+        if (change !== "other") queues.deleted(this.path, name);
+        done(error, undefined);
+      }),
+    );
   }
 
   /** Persists through any outage, because the session may survive it, and the znode would block the lock. */

@@ -26,13 +26,18 @@ export function lockPath(name: string): string {
 /** The name of a contender's znode, without its sequence number. */
 export const contenderPrefix = (id: string): string => `_c_${id}-lock-`;
 
+export interface QueueMember {
+  readonly name: string;
+  readonly sequence: number;
+}
+
 /** The contenders of a lock, in order. */
-export type Queue = readonly { readonly name: string; readonly sequence: number }[];
+export type Queue = readonly QueueMember[];
 
 const sequenceOf = (name: string): number => Number(name.slice(-sequenceDigits));
 
 /** Other children, such as nested locks, are ignored. */
-export function queueOf(children: readonly string[]): Queue {
+export function queueOf(children: readonly string[]): QueueMember[] {
   return children
     .filter((name) => contenderName.test(name))
     .map((name) => ({ name, sequence: sequenceOf(name) }))
@@ -44,11 +49,21 @@ export function queueOf(children: readonly string[]): Queue {
  * @throws LockFault unavailable if the sequence numbers are exhausted.
  */
 export function positionIn(queue: Queue, own: string): number {
-  const ownSequence = sequenceOf(own);
-  if (!contenderName.test(own) || ownSequence > sequenceMax)
+  if (!contenderName.test(own) || sequenceOf(own) > sequenceMax)
     throw new LockFault(
       "unavailable",
       "the lock has no sequence numbers left; delete its znode once it is empty",
     );
-  return queue.findLastIndex(({ sequence }) => sequence < ownSequence) + 1;
+  return countBefore(queue, own);
+}
+
+export function countBefore(queue: Queue, name: string): number {
+  const sequence = sequenceOf(name);
+  let [low, high] = [0, queue.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((queue[middle] as QueueMember).sequence < sequence) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

@@ -1,4 +1,6 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
+import { ZookeeperMetadata } from "#prod/clients/metadata/zookeeper-metadata";
 import { LockClient, LockFault } from "#prod/index";
 import { promised } from "#prod/platform/process/promised";
 import { SecureCluster } from "../../support/secure-cluster.ts";
@@ -54,6 +56,41 @@ describe("LockClient", function () {
     }
   });
 
+  for (const clients of [1, 3])
+    it(`hands a lock over without listing its waiters each time, among ${clients} clients @slow`, async () => {
+      const waiters = 900;
+      const { children } = ZookeeperMetadata.prototype;
+      let listed = 0;
+      await using stack = new AsyncDisposableStack();
+      stack.defer(() => void Object.assign(ZookeeperMetadata.prototype, { children }));
+      const all = Array.from({ length: clients }, () =>
+        stack.use(new LockClient({ zkServers: cluster.plain })),
+      );
+      const name = `crowded-${clients}`;
+      const first = await all[0].acquire(name);
+      const tokens: bigint[] = [];
+      const turns = Array.from({ length: waiters }, async (_, number) => {
+        await using lock = await all[number % clients].acquire(name);
+        tokens.push(lock.token);
+      });
+      await cluster.session(cluster.plain, {}, async (zk) => {
+        const queue = () => promised<readonly string[]>((done) => zk.children(`/locks/${name}`, done));
+        while ((await queue()).length <= waiters) await sleep(50);
+      });
+      ZookeeperMetadata.prototype.children = function (path, done, watch) {
+        const counted = (error, names) => {
+          listed += names?.length ?? 0;
+          done(error, names);
+        };
+        children.call(this, path, counted, watch);
+      };
+      await first.release();
+      await Promise.all(turns);
+      expect(tokens).to.deep.equal(tokens.toSorted((a, b) => Number(a - b)));
+      // A list at each handover has 405,000 names in total.
+      expect(listed).to.be.within(1, 20 * waiters);
+    }).timeout(120_000);
+
   it("refuses a port that does not exist", () => {
     for (const zkServers of ["a:72181", "a:2181,b:0"])
       expect(() => new LockClient({ zkServers })).to.throw(LockFault, "ports from 1 to 65535");
@@ -80,10 +117,10 @@ describe("LockClient", function () {
         lists += 1;
         children(...args);
       };
-      // Each caller watches its own znode, and then the one before it.
+      // Each caller watches its own znode.
       await new Promise<void>((resolve) => {
         metadata.get = (...args) => {
-          if (++watches === 2 * 300) resolve();
+          if (++watches === 300) resolve();
           get(...args);
         };
         for (let n = 0; n < 300; n++) void failure(client.acquire("burst"));
