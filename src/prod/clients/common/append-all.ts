@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { AppendResult } from "../../../core/client/client.ts";
 import type { Appended, CallOptions } from "./client-options.ts";
 import { withPromptClose } from "./tail-iterator.ts";
@@ -130,12 +131,15 @@ export function appendAll<T, Body extends Sized, Position>(
   source: EntrySource<T>,
   optionsOf: () => AppendAllOptions<T, Body, Position>,
 ): AsyncGenerator<Position, void, undefined> {
+  // The source is the caller's code, whoever reads the results or aborts the signal.
+  const inCallersContext = AsyncLocalStorage.snapshot();
   let ahead: ReadAhead<T, Body> | undefined;
+  const stop = (error?: Error): Promise<void> | undefined => inCallersContext(() => ahead?.stop(error));
   async function* results() {
     const { bodyOf, append, signal, cancelled } = optionsOf();
-    const reader = new ReadAhead(source, bodyOf);
+    const reader = inCallersContext(() => new ReadAhead(source, bodyOf));
     ahead = reader;
-    const abort = (): void => void reader.stop(cancelled("cancelled by the caller", signal?.reason));
+    const abort = (): void => void stop(cancelled("cancelled by the caller", signal?.reason));
     signal?.addEventListener("abort", abort, { once: true });
     if (signal?.aborted === true) abort();
     try {
@@ -144,8 +148,8 @@ export function appendAll<T, Body extends Sized, Position>(
       }
     } finally {
       signal?.removeEventListener("abort", abort);
-      await reader.stop();
+      await stop();
     }
   }
-  return withPromptClose(results(), () => void ahead?.stop());
+  return withPromptClose(results(), () => void stop());
 }
