@@ -32,6 +32,7 @@ import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
 import { leases } from "./leases.ts";
 import { ledger } from "./ledger.ts";
+import { ledgerClients } from "./ledger-clients.ts";
 import { ledgerCorruption } from "./ledger-corruption.ts";
 import { ledgerDecommission } from "./ledger-decommission.ts";
 import { ledgerDiskFull } from "./ledger-disk-full.ts";
@@ -49,6 +50,7 @@ import { ledgerUnreadable } from "./ledger-unreadable.ts";
 import { limits } from "./limits.ts";
 import { lockClients } from "./lock-clients.ts";
 import { locks } from "./locks.ts";
+import { logClients } from "./log-clients.ts";
 import { logOverload } from "./log-overload.ts";
 import { logOverloadFaults } from "./log-overload-faults.ts";
 import { lostDisks } from "./lost-disk.ts";
@@ -76,6 +78,7 @@ import { singleFault } from "./single-fault.ts";
 import { slowHardware } from "./slow-hardware.ts";
 import { store } from "./store.ts";
 import { streamBackup } from "./stream-backup.ts";
+import { streamClients } from "./stream-clients.ts";
 import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
 import { streamOutage } from "./stream-outage.ts";
@@ -118,6 +121,9 @@ export const scenarios: readonly Scenario[] = [
   programUpgrade,
   events,
   eventClients,
+  logClients,
+  ledgerClients,
+  streamClients,
   metadata,
   metadataObservers,
   locks,

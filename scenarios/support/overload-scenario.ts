@@ -17,7 +17,6 @@ export const batches: readonly LoadCase[] = [
   ["batch", "disk", 24],
   ["batch", "link", 1],
 ];
-/** Clients cannot see the progress of a frame, and assume at least 8 Mbit/s. */
 export const largeWrites: LoadCase = ["large writes", "10 Mbit/s", 2];
 export const catchUp: LoadCase = ["catch-up", "link", 1];
 export const reader: LoadCase = ["reader", "link", 1];

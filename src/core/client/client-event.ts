@@ -87,6 +87,8 @@ export type ClientEvent =
       readonly request: CallRequest;
       readonly target: Target;
       readonly deadline: Micros;
+      /** If set, the deadline moves to this long after data has last arrived on the request's connection. */
+      readonly silenceMax?: Micros | undefined;
     }
   | { readonly type: "tail"; readonly now: Micros; readonly call: number; readonly plan: TailPlan }
   | { readonly type: "pause"; readonly now: Micros; readonly call: number; readonly paused: boolean }

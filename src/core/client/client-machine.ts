@@ -121,7 +121,7 @@ export class ClientMachine {
         this.router.linkOn(event.connection)?.opened(turn, event.node);
         return;
       case "progress":
-        this.router.linkOn(event.connection)?.resolving(turn.now);
+        this.router.linkOn(event.connection)?.progress(turn.now);
         return;
       case "frame":
         this.frame(event.connection, event.response, turn);
@@ -140,6 +140,11 @@ export class ClientMachine {
   /** The group's nodes, as far as they are known. */
   get peers(): readonly ClientPeer[] {
     return this.router.peers;
+  }
+
+  /** See `NodeLink.receivingAt`. */
+  get receivingAt(): Micros {
+    return Math.max(...this.router.links.map((link) => link.receivingAt));
   }
 
   /** When the machine wants a `tick`; Infinity for never. */

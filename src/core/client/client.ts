@@ -52,6 +52,8 @@ export interface ReadOptions extends CallOptions {
   readonly linearizable?: boolean;
   /** For `get`: the entry reports whether the program refused it. */
   readonly outcomes?: boolean;
+  /** For `get` and `query`: the timeout starts again while responses to such calls arrive on the same connection. */
+  readonly measuresSilence?: boolean | undefined;
 }
 
 /** The positions of a committed batch of entries, and their outcomes. */
@@ -226,7 +228,7 @@ export class Client {
   private send<T>(
     request: CallRequest,
     target: Target,
-    options: CallOptions,
+    options: ReadOptions,
     done: Done<T>,
     pick: (response: CallResponse) => T | undefined,
   ): CancelHandle {
@@ -236,7 +238,8 @@ export class Client {
       if (effect?.type !== "answered") done(error, undefined as T);
       else done(undefined, pick(effect.response) as T);
     });
-    this.stepFromCaller({ type: "ask", now, call, request, target, deadline });
+    const silenceMax = options.measuresSilence === true ? options.timeout : undefined;
+    this.stepFromCaller({ type: "ask", now, call, request, target, deadline, silenceMax });
     return this.handle(call);
   }
 
@@ -274,6 +277,11 @@ export class Client {
   /** The group's nodes, as configured or discovered. */
   get peers(): readonly ClientPeer[] {
     return this.machine.peers;
+  }
+
+  /** When a part of a slow frame last arrived, at this client or at a node. */
+  get receivingAt(): Micros {
+    return this.machine.receivingAt;
   }
 
   /** Fails every call and closes every connection. */

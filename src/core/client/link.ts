@@ -1,7 +1,7 @@
 import type { NodeId } from "../base/brand.ts";
 import type { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
-import { kibibyte, type Micros, second } from "../base/units.ts";
+import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
 import {
   type ClientRequest,
   type ClientResponse,
@@ -74,6 +74,8 @@ const responseTimesMax = 16;
  * it.
  */
 const largeFrameBytes = 64 * kibibyte;
+/** On a busy connection, some frame is always incomplete. Only one that takes this long explains a missing response. */
+const slowFrameTime: Micros = 100 * millisecond;
 /** Assumes a slow link of 8 Mbit/s. */
 const microsPerSlowByte = 1;
 /** A large append passes the leader's link once, and again for each follower. Pings detect a dead node sooner. */
@@ -136,6 +138,10 @@ export class NodeLink {
   /** A lower bound of the time at which a response is overdue. */
   private dueAt: Micros = Number.POSITIVE_INFINITY;
   private heardAt: Micros = 0;
+  /** When a part of a slow frame last arrived, at either end. All other requests or responses are behind such a frame. */
+  receivingAt: Micros = Number.NEGATIVE_INFINITY;
+  /** When a response that may be large last arrived, except for a tail's. */
+  private readAt: Micros = Number.NEGATIVE_INFINITY;
   /** Since when something is outstanding; Infinity while nothing is. */
   private busySince: Micros = Number.POSITIVE_INFINITY;
   private pingedAt: Micros = -1;
@@ -179,9 +185,15 @@ export class NodeLink {
     return this.config.connectTimeout * (this.handshakeTimeouts > 0 ? 2 : 1);
   }
 
-  /** The node's name is still being resolved, which does not count against the node. */
-  resolving(now: Micros): void {
-    this.connectBy = now + this.connectTimeout;
+  /** The node's name is still being resolved, or a frame is still arriving. Neither counts against the node. */
+  progress(now: Micros): void {
+    if (this.state === "connecting") this.connectBy = now + this.connectTimeout;
+    else if (now - this.heardAt >= slowFrameTime) this.receivingAt = now;
+  }
+
+  /** When data last arrived that the response to a read may have been waiting for. */
+  get dataAt(): Micros {
+    return Math.max(this.receivingAt, this.readAt);
   }
 
   /** Whether a slow lookup has delayed the handshake. Calls then try other nodes while it continues. */
@@ -251,10 +263,12 @@ export class NodeLink {
     if (this.state === "connecting") return response;
     // The node repeats its hello once it has joined a cluster.
     if (response.type === "server-hello" && this.cluster === "") this.cluster = response.cluster;
+    if (response.type === "pong" && response.requestId === 0) this.receivingAt = turn.now;
     const found = this.outstanding.get(response.requestId);
     if (found === undefined) return undefined;
     this.outstanding.delete(response.requestId);
     this.recordResponse(found.order, turn.now);
+    if (response.type === "entry" || response.type === "query-answered") this.readAt = turn.now;
     if (found.isWrite && response.type !== "fault") this.shared.writeTime = turn.now - found.sentAt;
     if (this.outstanding.size === 0) {
       this.dueAt = Number.POSITIVE_INFINITY;
@@ -349,7 +363,7 @@ export class NodeLink {
     const { span, at } = this.roundTrip;
     const measured = this.pingedAt - at < roundTripMemory ? Math.min(2 * span, measuredPingTimeoutMax) : 0;
     return (
-      this.pingedAt +
+      Math.max(this.pingedAt, this.receivingAt) +
       Math.max(measured, this.scaledTimeout(this.config.keepaliveTimeout)) +
       this.sendingTime()
     );
@@ -382,7 +396,7 @@ export class NodeLink {
 
   private waitsSince({ order, sentAt }: Outstanding): Micros {
     const before = this.responseTimes.filter((answer) => answer.order < order).pop();
-    return Math.max(sentAt, before?.at ?? 0);
+    return Math.max(sentAt, before?.at ?? 0, this.receivingAt);
   }
 
   /**

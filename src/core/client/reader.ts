@@ -23,7 +23,10 @@ interface PendingCall {
   readonly call: number;
   readonly request: CallRequest;
   readonly target: Target;
-  readonly deadline: Micros;
+  deadline: Micros;
+  readonly silenceMax?: Micros | undefined;
+  /** Where it was last sent. */
+  link?: NodeLink;
   readonly pace: RetryState;
   /** Whether a request is in flight, and whether an earlier one ended without a definite refusal. */
   readonly attempts: { isOpen: boolean; isUncertain: boolean };
@@ -110,6 +113,7 @@ export class Reader {
       else {
         pendingCall.pace.probing = pendingCall.pace.attempt > 0;
         pendingCall.attempts.isOpen = true;
+        pendingCall.link = link;
         // A trim waits for a snapshot, which may take minutes. Pings still detect a dead node.
         const extra = pendingCall.request.kind === "trim" ? Math.max(pendingCall.deadline - turn.now, 0) : 0;
         link.request(
@@ -289,6 +293,9 @@ export class Reader {
     if (turn.now < this.earliest) return;
     this.earliest = Number.POSITIVE_INFINITY;
     for (const pendingCall of this.calls.values()) {
+      const { link, silenceMax, deadline, attempts } = pendingCall;
+      if (silenceMax !== undefined && link !== undefined && attempts.isOpen)
+        pendingCall.deadline = Math.max(deadline, link.dataAt + silenceMax);
       if (turn.now >= pendingCall.deadline) this.fail(pendingCall, timedOut(this.router.lastError), turn);
       else this.earliest = Math.min(this.earliest, pendingCall.deadline);
     }

@@ -1,6 +1,6 @@
 import { type ByteReader, ByteWriter } from "../base/bytes.ts";
 import { OrderedCells } from "../commitlog/ordered-cells.ts";
-import { type CommitPosition, digestWords, pageCommitsMax } from "./format.ts";
+import { type CommitPage, type CommitPosition, digestWords, pageCommitsMax } from "./format.ts";
 
 /** The words of a row. `next` is the previous row of the same bucket, plus one. */
 const column = { indexHigh: 0, indexLow: 1, stream: 2, version: 3, next: 4, digest: 5 } as const;
@@ -19,12 +19,14 @@ interface Stream {
 }
 
 /**
- * One row of 32 bytes for each commit, in log order. The events themselves stay in the log. Rows and streams are only
+ * One row of 33 bytes for each commit, in log order. The events themselves stay in the log. Rows and streams are only
  * added, and never change, so a snapshot is a number of rows. They are kept in pages and buckets, so the table is
  * never copied as it grows.
  */
 export class CommitTable {
   private readonly pages: Uint32Array[] = [];
+  /** For each row, log2 of its entry's size, rounded up. Snapshots omit it, so it is 0 for the rows from one. */
+  private readonly sizePages: Uint8Array[] = [];
   /** For each hash of a digest, its latest row, plus one. */
   private readonly buckets = new Uint32Array(1 << bucketBits);
   private readonly byName = new OrderedCells<Stream>();
@@ -60,7 +62,8 @@ export class CommitTable {
     return undefined;
   }
 
-  add(name: string, { index, version }: CommitPosition, digest: readonly number[]): void {
+  /** @param bytes the size of its entry, if that is known. */
+  add(name: string, { index, version }: CommitPosition, digest: readonly number[], bytes = 1): void {
     const row = this.rowCount++;
     this.events += version - this.versionOf(name);
     let stream = this.byName.get(name)?.value;
@@ -69,7 +72,11 @@ export class CommitTable {
       this.streams.push(stream);
       this.byName.add(name, stream, 0);
     } else stream.rows.push(row);
-    if (row % pageRows === 0) this.pages.push(new Uint32Array(pageRows * rowWords));
+    if (row % pageRows === 0) {
+      this.pages.push(new Uint32Array(pageRows * rowWords));
+      this.sizePages.push(new Uint8Array(pageRows));
+    }
+    (this.sizePages.at(-1) as Uint8Array)[row % pageRows] = 32 - Math.clz32(bytes - 1);
     const bucket = bucketOf(stream.number, digest);
     const words = [index / 2 ** 32, index, stream.number, version, this.buckets[bucket] as number, ...digest];
     this.pages.at(-1)?.set(words, (row % pageRows) * rowWords);
@@ -77,16 +84,22 @@ export class CommitTable {
   }
 
   /** The first commits of a stream that have an event after a version. */
-  ofStream(name: string, afterVersion: number): CommitPosition[] {
+  ofStream(name: string, afterVersion: number): Omit<CommitPage, "end"> {
     const rows = this.byName.get(name)?.value.rows ?? [];
-    const positionAt = (at: number): CommitPosition => this.positionOf(rows[at] as number);
-    return pageOf(rows.length, positionAt, ({ version }) => version > afterVersion);
+    const rowAt = (at: number): number => rows[at] as number;
+    const page = pageOf(rows.length, rowAt, (row) => this.positionOf(row).version > afterVersion);
+    return { commits: page.map((row) => this.positionOf(row)), sizes: page.map((row) => this.sizeOf(row)) };
   }
 
   /** The first commits after an index. */
   ofAll(afterIndex: number): CommitPosition[] {
-    const positionAt = (row: number): CommitPosition => this.positionOf(row);
-    return pageOf(this.rowCount, positionAt, ({ index }) => index > afterIndex);
+    const isWanted = (row: number): boolean => this.positionOf(row).index > afterIndex;
+    return pageOf(this.rowCount, (row) => row, isWanted).map((row) => this.positionOf(row));
+  }
+
+  private sizeOf(row: number): number {
+    const bits = this.sizePages[Math.floor(row / pageRows)]?.[row % pageRows] as number;
+    return bits === 0 ? 0 : 1 << bits;
   }
 
   private word(row: number, at: number): number {
@@ -132,17 +145,13 @@ function bucketOf(stream: number, digest: readonly number[]): number {
   return Math.imul(stream ^ (digest[0] as number), 0x9e37_79b1) >>> (32 - bucketBits);
 }
 
-/** @param isWanted false for a prefix of the positions, and true for the rest. */
-function pageOf(
-  count: number,
-  positionAt: (at: number) => CommitPosition,
-  isWanted: (position: CommitPosition) => boolean,
-): CommitPosition[] {
+/** @param isWanted false for a prefix of the rows, and true for the rest. */
+function pageOf(count: number, rowAt: (at: number) => number, isWanted: (row: number) => boolean): number[] {
   let [low, high] = [0, count];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (isWanted(positionAt(middle))) high = middle;
+    if (isWanted(rowAt(middle))) high = middle;
     else low = middle + 1;
   }
-  return Array.from({ length: Math.min(count - low, pageCommitsMax) }, (_, at) => positionAt(low + at));
+  return Array.from({ length: Math.min(count - low, pageCommitsMax) }, (_, at) => rowAt(low + at));
 }

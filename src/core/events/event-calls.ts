@@ -255,6 +255,11 @@ export interface ReadRange {
   readonly limit?: number | undefined;
 }
 
+interface ListedCommit extends CommitPosition {
+  /** An upper limit of its entry's size, if the node has stated one. */
+  readonly bytes: number | undefined;
+}
+
 /** Reads one stream, as of the first request. */
 export class StreamReader {
   private readonly stream: string;
@@ -266,8 +271,8 @@ export class StreamReader {
   private low: number;
   private high: number | undefined;
   /** The commits that are listed, and not yet fetched, in the order of the read. */
-  private listed: readonly CommitPosition[] = [];
-  /** The size of the largest entry of the previous batch. The first entry is fetched alone. */
+  private listed: readonly ListedCommit[] = [];
+  /** The largest entry of the previous batch, for commits without a stated size. The first of those is fetched alone. */
   private entryBytes: number | undefined;
   /** The commit after which the read begins, until it is found in the stream. */
   private unverified: CommitIdentity | undefined;
@@ -308,14 +313,25 @@ export class StreamReader {
     // Each commit has an event, so this range fits into a page.
     const span = Math.min(this.commitsLeft, pageCommitsMax);
     const afterVersion = backwards ? Math.max(low, (this.high ?? 0) - span) : low;
-    const { commits, end } = yield* wait(log.query({ stream, afterVersion }));
+    const { commits, sizes, end } = yield* wait(log.query({ stream, afterVersion }));
     // An empty result would imply that the caller is up to date, and hide the events up to its version.
     if (end < afterVersion) throw lostVersion(stream, afterVersion, `it ends at version ${end}`);
     const high = this.high ?? end;
-    const listed = commits.filter(({ version }) => version <= high);
+    const listed = commits
+      .map(({ version, index }, at) => ({ version, index, bytes: sizes?.[at] || undefined }))
+      .filter(({ version }) => version <= high);
     this.listed = backwards ? listed.reverse() : listed;
     this.high = backwards ? afterVersion : high;
     if (!backwards) this.low = listed.at(-1)?.version ?? high;
+  }
+
+  /** The first listed commit, and those after it that fit into a batch. */
+  private nextBatch(): readonly ListedCommit[] {
+    let total = 0;
+    return this.listed.slice(0, Math.min(concurrentGetsMax, this.commitsLeft)).filter(({ bytes }, at) => {
+      total += bytes ?? this.entryBytes ?? batchBytesMax;
+      return at === 0 || total <= batchBytesMax;
+    });
   }
 
   /** @returns the next commits; none at the end. @throws EventFault events-lost. */
@@ -328,12 +344,11 @@ export class StreamReader {
     )
       yield* this.list(log);
     const { afterVersion, entryBytes } = this;
-    const fitting = Math.ceil(batchBytesMax / (entryBytes ?? batchBytesMax));
-    const wanted = this.listed.slice(0, Math.min(fitting, concurrentGetsMax, this.commitsLeft));
+    const wanted = this.nextBatch();
     const commits: Commit[] = [];
     let largest = 1;
     yield* forEachConcurrently([...wanted.entries()], concurrentGetsMax, function* ([at, position]) {
-      const entry = yield* entryAt(log, position, entryBytes);
+      const entry = yield* entryAt(log, position, position.bytes ?? entryBytes);
       const commit = commitOf(entry, position);
       commit.events.splice(0, afterVersion - (commit.version - commit.events.length));
       commits[at] = commit;
@@ -361,14 +376,23 @@ export class CommitFilter {
     this.listedTo = isFromStart ? -1 : undefined;
   }
 
+  /** Whether `listedCommit` can replace `commitIn` for this entry. */
+  hasListed(index: number): boolean {
+    return this.listed.length > 0 || index <= (this.listedTo ?? -1);
+  }
+
   /** Call it for each entry, in order. @returns undefined unless the entry is a commit. */
   *commitIn(log: EventLog, entry: LogEntry): Task<Commit | undefined> {
     const afterIndex = this.listedTo ?? entry.index - 1;
-    if (this.listed.length === 0 && entry.index > afterIndex) {
+    if (!this.hasListed(entry.index)) {
       const { commits, end } = yield* wait(log.query({ afterIndex }));
       this.listed = commits.toReversed();
       this.listedTo = commits.at(-1)?.index ?? Math.max(entry.index, end);
     }
+    return this.listedCommit(entry);
+  }
+
+  listedCommit(entry: LogEntry): Commit | undefined {
     const next = this.listed.at(-1);
     if (next === undefined || next.index > entry.index) return undefined;
     if (next.index < entry.index) throw lost(next);

@@ -34,11 +34,17 @@ export class EventStore implements Application {
     this.lastIndex = index;
     const command = decodeAppend(body);
     return encodeOutcome(
-      command === undefined ? { refused: "not an append of events" } : this.append(command, index),
+      command === undefined
+        ? { refused: "not an append of events" }
+        : this.append(command, index, body.length),
     );
   }
 
-  private append({ eventStream, id, expectedVersion, events }: AppendCommand, index: number): AppendOutcome {
+  private append(
+    { eventStream, id, expectedVersion, events }: AppendCommand,
+    index: number,
+    bytes: number,
+  ): AppendOutcome {
     const { table, limits } = this;
     const digest: number[] = [];
     for (let at = 0; at < digestWords; at++) digest.push(Number.parseInt(id.slice(8 * at, 8 * at + 8), 16));
@@ -53,7 +59,7 @@ export class EventStore implements Application {
     if (table.eventCount + events.length > limits.eventsMax)
       return { refused: "limit-reached", limit: `${limits.eventsMax} events` };
     const ok = { version: actualVersion + events.length, index };
-    table.add(eventStream, ok, digest);
+    table.add(eventStream, ok, digest, bytes);
     return { ok };
   }
 
@@ -65,7 +71,7 @@ export class EventStore implements Application {
     const { stream, afterVersion, afterIndex } = (input ?? {}) as { readonly [field: string]: unknown };
     const { table, lastIndex } = this;
     if (isStreamName(stream) && isVersion(afterVersion))
-      return { commits: table.ofStream(stream, afterVersion), end: table.versionOf(stream) };
+      return { ...table.ofStream(stream, afterVersion), end: table.versionOf(stream) };
     if (typeof afterIndex === "number") return { commits: table.ofAll(afterIndex), end: lastIndex };
     throw new Refusal("a query of events needs stream and afterVersion, or afterIndex");
   }

@@ -50,6 +50,11 @@ export interface CommitPage {
   /** Ascending. */
   readonly commits: readonly CommitPosition[];
   /**
+   * For one stream: the size of each commit's entry, rounded up to a power of two, or 0 if the node does not know it.
+   * Earlier releases omit it.
+   */
+  readonly sizes?: readonly number[] | undefined;
+  /**
    * Where the whole list ends, on whichever page: the stream's version or, for all streams, an index that the program
    * has applied.
    */

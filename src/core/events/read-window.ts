@@ -1,6 +1,6 @@
 import { LogError } from "../base/errors.ts";
 import { LinkedQueue } from "../base/linked-queue.ts";
-import type { Done } from "../base/task.ts";
+import type { Call, Done } from "../base/task.ts";
 import { kibibyte, type Micros, millisecond } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import { DelayWindow, type Ticket } from "../io/delay-window.ts";
@@ -14,10 +14,10 @@ const smallBytes = 256;
 export interface ReadRequest<T> {
   /** The size of its response, if the caller can estimate it. Otherwise it counts as a recent entry. */
   readonly bytes?: number | undefined;
-  /** It fails after waiting this long while no request of the client completes. Undefined for no limit. */
+  /** It fails after waiting this long while no response arrives, in whole or in part. Undefined for no limit. */
   readonly timeout: Micros | undefined;
-  /** Sends it. @param timeouts how many times its timeout it may take from then on. */
-  call(done: Done<T>, timeouts: number): void;
+  /** Sends it. Its timeout must measure silence, because an estimate may be far too low. */
+  readonly call: Call<T>;
   sizeOf?(response: T): number;
 }
 
@@ -27,6 +27,7 @@ export interface ReadRequest<T> {
  */
 export class ReadWindow {
   private readonly clock: Clock;
+  private readonly receivingAt: () => Micros;
   private readonly window = new DelayWindow();
   /** Functions that send a request. It is empty unless the window is full. */
   private readonly waiting = new LinkedQueue<() => void>();
@@ -35,7 +36,9 @@ export class ReadWindow {
   /** Follows a larger entry at once, and smaller ones gradually. It starts high, so that a new client sends few requests. */
   private recentBytes = 256 * kibibyte;
 
-  constructor(clock: Clock) {
+  /** @param receivingAt see `Client.receivingAt`. */
+  constructor(clock: Clock, receivingAt: () => Micros) {
+    this.receivingAt = receivingAt;
     this.clock = clock;
   }
 
@@ -62,7 +65,8 @@ export class ReadWindow {
     const { clock } = this;
     let timer: Timer | undefined;
     const check = (): void => {
-      if (clock.monotonic() < this.respondedAt + timeout) timer = clock.at(this.respondedAt + timeout, check);
+      const heardAt = Math.max(this.respondedAt, this.receivingAt());
+      if (clock.monotonic() < heardAt + timeout) timer = clock.at(heardAt + timeout, check);
       else fail(new LogError("timeout", `timed out after ${timeout / millisecond} ms waiting for the log`));
     };
     if (Number.isFinite(timeout)) timer = clock.at(clock.monotonic() + timeout, check);
@@ -73,26 +77,17 @@ export class ReadWindow {
     return this.inFlight < inFlightMax && this.window.hasRoom;
   }
 
-  private transmit<T>({ bytes, timeout, call, sizeOf }: ReadRequest<T>, done: Done<T>): void {
+  private transmit<T>({ bytes, call, sizeOf }: ReadRequest<T>, done: Done<T>): void {
     const expected = sizeOf === undefined ? 0 : (bytes ?? this.recentBytes);
     const ticket = this.window.sent(smallBytes + expected, this.clock.monotonic());
     this.inFlight += 1;
-    // An estimate may be far too low, and the responses before this one then take longer than its timeout.
-    const timeouts = bytes === undefined ? 1 : this.inFlight;
-    let hasFailed = false;
-    const fail = (error: Error): void => {
-      hasFailed = true;
-      done(error, undefined as T);
-    };
-    const stopTimer = timeouts > 1 ? this.afterSilence(timeout, fail) : undefined;
     call((error, response) => {
-      stopTimer?.();
       this.inFlight -= 1;
       if (error === undefined) this.completed(ticket, sizeOf?.(response));
       else this.window.abandoned(ticket);
       while (this.waiting.first !== undefined && this.hasRoom) this.waiting.shift()?.();
-      if (!hasFailed) done(error, response);
-    }, timeouts);
+      done(error, response);
+    });
   }
 
   private completed(ticket: Ticket, bytes: number | undefined): void {

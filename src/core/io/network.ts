@@ -41,7 +41,8 @@ export interface ConnectionEvents {
   opened(): void;
   /**
    * An outbound connection is not silent, although it has no other event, so timeouts start again. It is called every
-   * `lookupReportInterval` while its name is being resolved, and at the end of such a lookup.
+   * `lookupReportInterval` while its name is being resolved, and at the end of such a lookup. Both ends of a client's
+   * connection also get it whenever a part of a frame has arrived.
    */
   progress?(): void;
   /**

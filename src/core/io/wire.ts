@@ -93,7 +93,7 @@ interface WireEvents {
 /** Events of an outbound connection. A FIN from the other end is reported as `closed`. */
 export interface OutboundEvents extends WireEvents {
   opened(): void;
-  /** As in `ConnectionEvents`, and also whenever a part of a frame has arrived. */
+  /** As in `ConnectionEvents`, for a client's connection. */
   progress?(): void;
 }
 

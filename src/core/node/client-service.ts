@@ -4,7 +4,7 @@ import { ByteWriter } from "../base/bytes.ts";
 import { type FaultCode, LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
-import { type Micros, second } from "../base/units.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
 import type { AppendOrigin } from "../commitlog/admission.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import {
@@ -57,6 +57,9 @@ export function internalError(): LogError {
   return new LogError("outcome-unknown", "the node failed to handle the request; its log has the cause");
 }
 
+/** Well below the time after which a client abandons a silent node. */
+const progressInterval: Micros = 100 * millisecond;
+
 /** One client connection: a handshake, then requests and responses, both bounded. */
 export class ClientConnection implements ConnectionEvents {
   private readonly connection: Connection;
@@ -78,6 +81,8 @@ export class ClientConnection implements ConnectionEvents {
   private hello: ServerHello | undefined;
   private closing = false;
   private open = true;
+  /** While a request is incomplete: when it began to arrive, or its progress was last reported. */
+  private partAt: Micros | undefined;
   private outstanding = 0;
   /** The appends among the outstanding requests. */
   private appends = 0;
@@ -144,7 +149,17 @@ export class ClientConnection implements ConnectionEvents {
     this.ports.contained(error, "the log's frame protocol");
   }
 
+  /** The client's pings wait behind a large request, so an unsolicited pong shows it that the request is arriving. */
+  progress(): void {
+    const now = this.ports.clock.monotonic();
+    this.partAt ??= now;
+    if (now - this.partAt < progressInterval || this.group === undefined || this.unsent.length > 0) return;
+    this.partAt = now;
+    this.answer({ type: "pong", requestId: 0 });
+  }
+
   frame(frame: Uint8Array): void {
+    this.partAt = undefined;
     if (this.closing) return;
     contain(
       this,

@@ -35,6 +35,8 @@ export const defaultProxyClientLimits: ProxyClientLimits = {
 const sweepEvery: Micros = 250 * millisecond;
 /** A silent proxy is pinged after half a second, and abandoned two seconds later. */
 const silentSweeps = { ping: 2, max: 10 };
+/** A proxy cannot respond, even to a ping, until a record has arrived. This assumes a link of 0.8 Mbit/s. */
+const sendingTimePerByte: Micros = 10;
 /** Streams wait this long for a new connection to a proxy that was unreachable. */
 const redialSweepsMax = 2;
 /** A session that is unused for this long is renewed, because the stream forgets idle clients. */
@@ -326,6 +328,9 @@ export class ProxyClient {
       link: this.network.dial(
         address,
         {
+          resolving: () => {
+            link.startedAt = this.clock.monotonic();
+          },
           opened: () => {
             link.isOpen = true;
             link.silentSweeps = 0;
@@ -491,7 +496,8 @@ export class ProxyClient {
     for (const { ticket } of inFlight.values()) oldest = Math.min(oldest, ticket?.sentAt ?? now);
     const { responseTimeout, backlogTimeout } = this.limits;
     const factor = now < this.slowUntil ? slownessFactor : 1;
-    return now - Math.max(oldest, heardAt) >= factor * responseTimeout || now - oldest >= backlogTimeout;
+    const silenceMax = factor * responseTimeout + sendingTime(inFlight);
+    return now - Math.max(oldest, heardAt) >= silenceMax || now - oldest >= backlogTimeout;
   }
 
   /** The known reason why a stream's records are still unacknowledged; undefined if none is pending. */
@@ -560,7 +566,13 @@ function checkSilence(link: Link): boolean {
     link.link.ping(() => {
       link.silentSweeps = 0;
     });
-  return link.silentSweeps >= silentSweeps.max;
+  const lateSweeps = link.silentSweeps - silentSweeps.max;
+  return lateSweeps >= 0 && lateSweeps >= Math.floor(sendingTime(link.inFlight) / sweepEvery);
+}
+
+/** How long a link may be silent because it is slow. Only the largest record counts, as each gets its own response. */
+function sendingTime(inFlight: Link["inFlight"]): Micros {
+  return sendingTimePerByte * inFlight.values().reduce((largest, { bytes }) => Math.max(largest, bytes), 0);
 }
 
 /** The attempt to connect continues, but no stream waits for it. */

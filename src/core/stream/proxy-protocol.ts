@@ -104,6 +104,8 @@ export interface ProxyLink {
 }
 
 export interface ProxyLinkEvents {
+  /** The proxy's name is still being resolved. See `ConnectionEvents.progress`. */
+  resolving?(): void;
   /** The proxy has confirmed that it honours `origin`. */
   opened(): void;
   answered(id: number, outcome: ProxyOutcome): void;

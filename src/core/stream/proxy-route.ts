@@ -30,7 +30,8 @@ export interface Write {
 /** A client's connection to one proxy. */
 export interface Link {
   readonly address: string;
-  readonly startedAt: Micros;
+  /** When it was dialled, or its name was last being resolved. */
+  startedAt: Micros;
   readonly link: ProxyLink;
   /** Writes in flight, by id. */
   readonly inFlight: NumberMap<Write>;

@@ -85,6 +85,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A query sees everything that any client had seen before it began.",
   },
+  "calls-make-progress": {
+    subject: "service",
+    sentence: "Writes and reads succeed while the servers and the link work.",
+  },
   "write-order": {
     subject: "service",
     sentence: "The acknowledged writes of a client are stored in the order of its calls.",

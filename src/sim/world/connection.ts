@@ -1,5 +1,5 @@
 import { assert, required } from "../../core/base/assert.ts";
-import { type Micros, second } from "../../core/base/units.ts";
+import { kibibyte, type Micros, second } from "../../core/base/units.ts";
 import {
   type Address,
   type CloseReason,
@@ -13,9 +13,19 @@ import type { Link, LinkService } from "./link.ts";
 import { finInterval, orphanTimeout, retransmitAfter } from "./linux-tcp.ts";
 import type { NetworkWorld } from "./network.ts";
 import type { SimProcess } from "./process.ts";
-import { type EventKind, type EventTarget, eventKinds, type SimEvent, turnInput } from "./scheduler.ts";
+import {
+  callEvent,
+  type EventKind,
+  type EventTarget,
+  eventKinds,
+  type SimEvent,
+  turnInput,
+} from "./scheduler.ts";
 import { SendQueue } from "./send-queue.ts";
 import { frameDigest, hashText } from "./trace-hash.ts";
+
+/** On a limited link between a client and a node, a frame's `progress` is reported in parts of this size. */
+const partBytes = 16 * kibibyte;
 
 /** Frames in the order in which they were sent. */
 class FrameQueue {
@@ -339,8 +349,19 @@ export class SimConnection implements Connection, EventTarget, Flow {
     const { from, to } = this.link;
     if (from.blockedUntil > scheduler.now) this.link.clog(from.blockedUntil, this.service);
     const isLimited = hostLinks.limits(this.link) && from !== to && !unmetered.has(this.service);
-    if (isLimited || hostLinks.isQueued(this)) hostLinks.add(this, frame.length, () => this.transmit(frame));
-    else this.transmit(frame);
+    if (!isLimited && !hostLinks.isQueued(this)) return this.transmit(frame);
+    let rest = frame.length;
+    if (this.service === "client")
+      for (; rest > partBytes; rest -= partBytes) hostLinks.add(this, partBytes, () => this.reportPart());
+    hostLinks.add(this, rest, () => this.transmit(frame));
+  }
+
+  private reportPart(): void {
+    if (this.link.cuts > 0) return;
+    const { scheduler } = this.world;
+    const other = this.peerEnd();
+    const report = (): void => void (other.ended || other.events?.progress?.());
+    scheduler.schedule(this.arrivalAfter(0), callEvent(eventKinds.soon, turnInput, other.host, 0, report));
   }
 
   private transmit(frame: Uint8Array): void {

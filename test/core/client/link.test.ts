@@ -20,6 +20,9 @@ const tail = {
   linearizable: false,
 } as const;
 
+/** The id of a ping, whose response is not tracked. */
+const unusedId = 0xffff_ffff;
+
 class Silent {
   readonly link = new NodeLink(
     peer,
@@ -49,7 +52,7 @@ class Silent {
     return turn.out.flatMap((effect) => (effect.type === "send" ? [effect.request.requestId] : []));
   }
 
-  after(time: Micros, answered = 0): void {
+  after(time: Micros, answered = unusedId): void {
     this.now += time;
     this.link.frame({ type: "pong", requestId: answered } as never, this.turn);
   }
@@ -62,7 +65,7 @@ class Silent {
       this.now = link.deadline();
       const { turn } = this;
       if (link.checkLiveness(turn) !== undefined) return this.now - from;
-      if (turn.out.length > 0) link.frame({ type: "pong", requestId: 0 } as never, this.turn);
+      if (turn.out.length > 0) link.frame({ type: "pong", requestId: unusedId } as never, this.turn);
     }
     throw new Error("it is waited for for ever");
   }
@@ -91,7 +94,7 @@ class Silent {
     this.now += second;
     link.ensureConnected(this.turn);
     link.opened(this.turn);
-    link.frame({ type: "pong", requestId: 0 } as never, this.turn);
+    link.frame({ type: "pong", requestId: unusedId } as never, this.turn);
     link.onHandshake({ limits: {} as ServerLimits, cluster: "", leader: "" }, this.now);
   }
 

@@ -40,6 +40,23 @@ function run(task) {
 }
 
 describe("EventStore", () => {
+  it("states the sizes of commits, so that a read fetches small ones together and large ones alone", () => {
+    const log = new Log();
+    for (const [id, chars] of [1, 1, 1, 300_000, 300_000, 1, 1].entries())
+      log.apply(newAppend("a", ["x".repeat(chars)], { id: `${id}`, expectedVersion: "any" }).body);
+    const batches = () => {
+      const reader = new StreamReader("a", 0);
+      const sizes = [];
+      for (let batch = run(reader.next(log)); batch.length > 0; batch = run(reader.next(log)))
+        sizes.push(batch.length);
+      return sizes;
+    };
+    expect(batches()).to.deep.equal([3, 1, 1, 2]);
+    // A snapshot has no sizes, so the reader estimates them from the first commit.
+    log.store.restore(all(log.store.snapshot()));
+    expect(batches()).to.deep.equal([1, 6]);
+  });
+
   it("matches a model of versions and ids, across snapshots that are taken while it changes", async () => {
     const stream = fc.constantFrom("a", "__proto__", "\ud800", "\ufeffa");
     const step = fc.tuple(

@@ -1,6 +1,8 @@
 import dns from "node:dns";
+import { promisify } from "node:util";
 import { expect } from "chai";
-import { LogClient, QueueClient } from "#prod/index";
+import { GrpcProxies } from "#prod/clients/streams/grpc-proxies";
+import { LogClient, QueueClient, StreamClient } from "#prod/index";
 import { startCluster } from "#prod/testing/start-cluster";
 
 describe("a client whose names resolve slowly @slow", () => {
@@ -30,6 +32,24 @@ describe("a client whose names resolve slowly @slow", () => {
     expect(await queue.create("emails")).to.equal(true);
     expect((await queue.send("emails", "a")).id).to.be.a("string");
   });
+
+  it("appends to a stream, although the lookup of its proxy takes longer than a connection may", async () => {
+    await using cluster = await startCluster({ services: ["streams"] });
+    const { dial } = GrpcProxies.prototype;
+    const promised = dns.promises.lookup;
+    using restore = new DisposableStack();
+    restore.defer(() => {
+      GrpcProxies.prototype.dial = dial;
+      dns.promises.lookup = promised;
+    });
+    dns.promises.lookup = promisify((...call) => dns.lookup(...call));
+    GrpcProxies.prototype.dial = function (address, ...rest) {
+      return dial.call(this, address.replace("127.0.0.1", "4000.example"), ...rest);
+    };
+    await using client = new StreamClient({ namespace: cluster.namespace });
+    await client.create("a");
+    expect((await client.append("a", "first")).slot).to.equal(0);
+  }).timeout(60_000);
 
   it("does not wait for a name that never resolves, if the log has another address", async () => {
     await using cluster = await startCluster({ services: ["log"] });

@@ -1,6 +1,6 @@
 import { FairQueue } from "../../base/fair-queue.ts";
 import { NumberMap } from "../../base/number-map.ts";
-import { kibibyte, type Micros, mebibyte, millisecond } from "../../base/units.ts";
+import { kibibyte, type Micros, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { DelayWindow, requestOverheadBytes, type Ticket } from "../../io/delay-window.ts";
 import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
@@ -40,8 +40,12 @@ interface PendingRequest {
 
 /** The resolution of timeouts. */
 const sweepInterval: Micros = 100 * millisecond;
-/** A bookie cannot respond while an entry is still arriving, so a larger one gets the timeout for each such part. */
-const bytesPerTimeout = mebibyte;
+/**
+ * A bookie cannot respond while an entry is still arriving, so each such part of the largest one in flight gets a timeout.
+ * By default that suffices for three copies on a link of 0.7 Mbit/s. A writer notices a single failed bookie sooner, by
+ * comparing it with the others.
+ */
+const bytesPerTimeout = 128 * kibibyte;
 /** With fewer requests in flight, an add is sent at once instead of waiting for others to share its frame. */
 const batchingRequestsMin = 8;
 /** A bookie stores nothing of a batch until all of it has arrived, so none exceeds the smallest window. */
@@ -400,18 +404,21 @@ export class BookieLink {
     this.earliestAnswered = Number.POSITIVE_INFINITY;
     // One large response has been arriving for a while, and all others are behind it.
     const isReceiving = this.receivingAt > heardAt + sweepInterval;
+    const bytes = this.waiting.values().reduce((largest, pending) => Math.max(largest, pending.bytes), 0);
+    const timeouts = Math.max(1, bytes / bytesPerTimeout);
+    const isExpired = ({ since, timeout }: PendingRequest): boolean => now - since >= timeouts * timeout;
     const expired: PendingRequest[] = [];
     for (const pending of this.waiting.values()) {
       if (isReceiving) pending.since = Math.max(pending.since, this.receivingAt);
       if (pending.txnId > earliestAnswered) pending.since = Math.max(pending.since, heardAt);
-      if (isExpired(pending, now) && this.waiting.delete(pending.txnId)) expired.push(pending);
+      if (isExpired(pending) && this.waiting.delete(pending.txnId)) expired.push(pending);
     }
     const hasProgressed = Number.isFinite(earliestAnswered);
     for (const pending of this.unsent) {
       if (hasProgressed) pending.since = Math.max(pending.since, heardAt);
-      if (isExpired(pending, now)) expired.push(pending);
+      if (isExpired(pending)) expired.push(pending);
     }
-    if (expired.length > 0) this.unsent = this.unsent.filter((pending) => !isExpired(pending, now));
+    if (expired.length > 0) this.unsent = this.unsent.filter((pending) => !isExpired(pending));
     for (const pending of expired) this.abandon(pending);
     // A silent bookie is down or partitioned, and one that answers no add has a stalled journal. The next request
     // reconnects, so that no copy of a request queues behind the original.
@@ -421,10 +428,6 @@ export class BookieLink {
     else this.releaseAdds();
     this.completeUnanswered(expired);
   }
-}
-
-function isExpired({ since, timeout, bytes }: PendingRequest, now: Micros): boolean {
-  return now - since >= timeout * Math.max(1, bytes / bytesPerTimeout);
 }
 
 /** @returns undefined if the peer does not speak the bookie protocol. */

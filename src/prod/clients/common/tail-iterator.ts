@@ -13,6 +13,8 @@ export interface TailIteratorOptions {
   readonly last: number;
   /** The tail fails if nothing arrives for this long; undefined for no limit. */
   readonly idleMsMax: number | undefined;
+  /** How long ago a part of a batch last arrived. */
+  readonly silentMs: () => number;
 }
 
 /** Adapts the client's push-based tail to batches that a reader pulls. */
@@ -81,15 +83,13 @@ export class TailIterator {
   }
 
   private async waitForEntries(): Promise<void> {
-    const { idleMsMax } = this.options;
-    const idleTimer =
-      idleMsMax === undefined
-        ? undefined
-        : setTimeout(
-            () =>
-              this.fail(new LogError("timeout", `no entries arrived from the log within ${idleMsMax} ms`)),
-            idleMsMax,
-          );
+    const { idleMsMax, silentMs } = this.options;
+    const check = (limitMs: number): void => {
+      const leftMs = limitMs - silentMs();
+      if (leftMs > 0) idleTimer = setTimeout(check, leftMs, limitMs);
+      else this.fail(new LogError("timeout", `no entries arrived from the log within ${limitMs} ms`));
+    };
+    let idleTimer = idleMsMax === undefined ? undefined : setTimeout(check, idleMsMax, idleMsMax);
     await new Promise<void>((resolve) => {
       this.wake = resolve;
     });

@@ -32,7 +32,7 @@ import {
   type TailOptions,
 } from "../common/client-options.ts";
 import { withPromptClose } from "../common/tail-iterator.ts";
-import { LogClient } from "../log/log-client.ts";
+import { type InternalCallOptions, LogClient, measuresSilence, receivingAtOf } from "../log/log-client.ts";
 import type {
   AppendEventsOptions,
   AppendedEvents,
@@ -50,7 +50,7 @@ export class EventClient<Event = unknown> {
   private readonly timeoutMs: number;
   private readonly writer = new EventWriter();
   private readonly turns = new Turns();
-  private readonly window = new ReadWindow(new SystemClock(this.turns));
+  private readonly window = new ReadWindow(new SystemClock(this.turns), () => receivingAtOf(this.log));
 
   /** @throws LogError bad-configuration. */
   constructor(options: EventClientOptions = {}) {
@@ -147,7 +147,10 @@ export class EventClient<Event = unknown> {
         raw: true,
         signal: end.signal,
       })) {
-        const commit = await promisedTask(filter.commitIn(log, { index, term, body: data }));
+        const entry = { index, term, body: data };
+        const commit = filter.hasListed(index)
+          ? filter.listedCommit(entry)
+          : await promisedTask(filter.commitIn(log, entry));
         if (commit?.stream.startsWith(prefix)) yield commit as Commit<Event>;
       }
     } catch (error) {
@@ -157,20 +160,20 @@ export class EventClient<Event = unknown> {
     }
   }
 
-  /** The log, for one call. @param isShared whether its requests share one timeout, which starts now. */
+  /** The log, for one call. @param isShared whether its requests share one timeout, which starts now. Otherwise each one's measures silence. */
   private logWithin({ timeoutMs, signal }: CallLimits, isShared = false): EventLog {
     const { log } = this;
     const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
-    const options = (timeouts = 1): CallOptions => {
-      const left = isShared
-        ? Math.floor(deadline - performance.now())
-        : timeouts * (timeoutMs ?? Number.POSITIVE_INFINITY);
+    const options = (): InternalCallOptions => {
+      if (!isShared)
+        return { timeoutMs: timeoutMs ?? Number.POSITIVE_INFINITY, signal, [measuresSilence]: true };
+      const left = Math.floor(deadline - performance.now());
       if (left > 0) return { timeoutMs: left, signal };
       throw new LogError("timeout", `timed out after ${timeoutMs} ms waiting for the log`);
     };
     const timeout = timeoutMs && Math.ceil(timeoutMs * millisecond);
-    const get = async (index: number, timeouts: number): Promise<LogEntry> => {
-      const { term, data } = await log.get(index, options(timeouts));
+    const get = async (index: number): Promise<LogEntry> => {
+      const { term, data } = await log.get(index, options());
       return { index, term, body: data };
     };
     return {
@@ -186,7 +189,7 @@ export class EventClient<Event = unknown> {
           {
             timeout,
             bytes,
-            call: (done, timeouts) => this.inTurn(() => get(index, timeouts))(done),
+            call: this.inTurn(() => get(index)),
             sizeOf: ({ body }) => body.length,
           },
           signal,

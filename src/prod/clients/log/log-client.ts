@@ -9,6 +9,7 @@ import {
   type AppendResult,
   type CancelHandle,
   Client,
+  type ReadOptions,
   type TailEvents,
   type TailHandle,
 } from "../../../core/client/client.ts";
@@ -67,6 +68,13 @@ import { checkedQuery } from "./query-input.ts";
 const pendingAppendsMax = 262_144;
 const pendingBytesMax = 262 * mebibyte;
 
+/** The key of `ReadOptions.measuresSilence`, for the clients that are built on this one. */
+export const measuresSilence: unique symbol = Symbol("measuresSilence");
+export type InternalCallOptions = CallOptions & { readonly [measuresSilence]?: boolean };
+
+/** `Client.receivingAt`, for the same clients. */
+export let receivingAtOf: (log: LogClient) => Micros;
+
 /** What an in-process client shares with its node. */
 export interface ClientHost {
   readonly turns: Turns;
@@ -87,6 +95,10 @@ export class LogClient {
   private readonly endSearches = new Set<Promise<number | undefined>[]>();
   private readonly copies = new EntryCopies();
   private closed = false;
+
+  static {
+    receivingAtOf = (log) => log.client.receivingAt;
+  }
 
   /**
    * @param host internal: a node passes it to its in-process client.
@@ -212,7 +224,7 @@ export class LogClient {
     checkedSignal(given, ["linearizable", "outcomes"]);
     const { outcomes = false, linearizable, ...options } = given;
     const read = {
-      timeout: this.micros(options),
+      ...this.readLimits(options),
       linearizable: checkedSwitch(linearizable ?? true, "linearizable"),
       outcomes: checkedSwitch(outcomes, "outcomes"),
     };
@@ -234,7 +246,7 @@ export class LogClient {
     const query = checkedQuery(input, program);
     return jsonOutcome<Answer>(
       await this.call<Uint8Array>(options, (done, started) =>
-        started(this.client.query(query, { timeout: this.micros(options) }, done)),
+        started(this.client.query(query, this.readLimits(options), done)),
       ),
     );
   }
@@ -405,7 +417,8 @@ export class LogClient {
         { resumes: after !== undefined, afterTerm, refused, reportsProgress: !follow },
         events,
       );
-    const iterator = new TailIterator(open, { signal, last, idleMsMax });
+    const silentMs = (): number => (this.begin() - this.client.receivingAt) / 1_000;
+    const iterator = new TailIterator(open, { signal, last, idleMsMax, silentMs });
     end.addEventListener("abort", () => iterator.close());
     try {
       for (let batch = await iterator.next(); batch !== undefined; batch = await iterator.next()) {
@@ -478,10 +491,9 @@ export class LogClient {
     const from = first === "first" ? 0 : first;
     let last = await this.readIndex(options);
     if (after !== undefined && after > last) throw lostPosition(after, last);
+    const probe = { ...options, linearizable: false, [measuresSilence]: true };
     while (last >= from) {
-      const fault = await this.get(last, { ...options, linearizable: false }).catch(
-        (error: LogError) => error,
-      );
+      const fault = await this.get(last, probe).catch((error: LogError) => error);
       if (fault instanceof LogError && fault.code === "index-below-start") {
         // The retained log has no client entry. Only a tail can determine whether a caller with a position has missed a deleted one.
         return first === "first" ? -1 : last;
@@ -508,6 +520,10 @@ export class LogClient {
   private begin(): Micros {
     this.turns.enter();
     return this.clock.monotonic();
+  }
+
+  private readLimits(options: InternalCallOptions): ReadOptions {
+    return { timeout: this.micros(options), measuresSilence: options[measuresSilence] };
   }
 
   private micros({ timeoutMs }: CallOptions): Micros {

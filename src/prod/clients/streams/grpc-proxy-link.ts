@@ -10,6 +10,8 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { upgradeAdvice } from "../../../core/base/releases.ts";
+import { millisecond } from "../../../core/base/units.ts";
+import { lookupReportInterval } from "../../../core/io/network.ts";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../../platform/process/turn.ts";
 import { type PeerChain, watchTrust } from "../../platform/tls/distrust.ts";
@@ -18,6 +20,7 @@ import { abortableChannel } from "../../platform/wire/abortable-channel.ts";
 import {
   bytesOfWrite,
   deduplicationHeader,
+  keepaliveMsMax,
   messageBytesMax,
   namespaceHeader,
   splitIntoMessages,
@@ -25,12 +28,11 @@ import {
   type WriteResult,
 } from "./proxy-messages.ts";
 
-const pingMsMax = 10_000;
 const commonOptions: ChannelOptions = {
   "grpc.max_receive_message_length": 4 * messageBytesMax,
   "grpc.max_send_message_length": 4 * messageBytesMax,
   "grpc.keepalive_time_ms": 3_000,
-  "grpc.keepalive_timeout_ms": 3_000,
+  "grpc.keepalive_timeout_ms": keepaliveMsMax,
   "grpc.enable_retries": 0,
   "grpc.enable_channelz": 0,
   // A shared connection would keep its backoff, and report a proxy that has returned as unreachable.
@@ -49,10 +51,9 @@ const StreamsClient = makeGenericClientConstructor(streamsService, "Streams");
 function clientOf(
   address: string,
   tls: TlsContext | undefined,
-  signal: AbortSignal,
+  channel: ReturnType<typeof abortableChannel>,
   onCertificate: (chain: PeerChain) => void,
 ): InstanceType<typeof StreamsClient> {
-  const channel = abortableChannel(address, signal);
   const options = { ...commonOptions, ...channel.options };
   if (tls === undefined) return new StreamsClient(channel.target, credentials.createInsecure(), options);
   const host = /^\[?(.*?)\]?:\d+$/.exec(address)?.[1] ?? address;
@@ -76,7 +77,12 @@ export function dialProxy(
 ): ProxyLink {
   let peer: PeerChain = null;
   const sockets = new AbortController();
-  const client = clientOf(address, tls, sockets.signal, (chain) => {
+  const lookup = setInterval(() => {
+    turns.enter();
+    events.resolving?.();
+  }, lookupReportInterval / millisecond);
+  const channel = abortableChannel(address, sockets.signal, () => clearInterval(lookup));
+  const client = clientOf(address, tls, channel, (chain) => {
     peer = chain;
   });
   const unwatch =
@@ -91,6 +97,7 @@ export function dialProxy(
   const close = (): void => {
     if (isClosed) return;
     isClosed = true;
+    clearInterval(lookup);
     unwatch?.();
     call.cancel();
     client.close();
@@ -135,7 +142,7 @@ export function dialProxy(
     },
     ping(onResponse) {
       const { path, requestSerialize, responseDeserialize } = streamsService.Ping;
-      const deadline = Date.now() + pingMsMax;
+      const deadline = Date.now() + keepaliveMsMax;
       client.makeUnaryRequest(path, requestSerialize, responseDeserialize, {}, { deadline }, (error) => {
         if (error === null && !isClosed) onResponse();
       });

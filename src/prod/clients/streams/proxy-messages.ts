@@ -342,3 +342,6 @@ export const streamsService: {
     responseDeserialize: () => ({}),
   },
 };
+
+/** A ping or its response may wait behind a whole flow-control window, which takes 8.4 s at 1 Mbit/s. */
+export const keepaliveMsMax = 15_000;

@@ -136,6 +136,7 @@ export function refusalFrame(frame: Uint8Array, why: string, code: FaultCode = "
 function withFrameFilter(inner: ConnectionEvents, frame: ConnectionEvents["frame"]): ConnectionEvents {
   return {
     opened: () => inner.opened(),
+    progress: () => inner.progress?.(),
     drained: () => inner.drained(),
     closed: (reason) => inner.closed(reason),
     frame,

@@ -2,6 +2,7 @@ import { type ChannelOptions, experimental } from "@grpc/grpc-js";
 
 const scheme = "quorumlog-abortable";
 const signalOption = "quorumlog.signal";
+const resolvedOption = "quorumlog.resolved";
 
 /** Resolves names as the default resolver does, and adds the signal to each address. */
 class AbortableResolver implements experimental.Resolver {
@@ -20,9 +21,11 @@ class AbortableResolver implements experimental.Resolver {
     this.dns = experimental.createResolver(
       { ...target, scheme: "dns" },
       // The result for an IP address arrives even after `destroy`, and would make the closed channel connect.
-      (result, ...rest) =>
-        signal.aborted ||
-        listener(result.ok ? { ok: true, value: result.value.map(withSignal) } : result, ...rest),
+      (result, ...rest) => {
+        if (signal.aborted) return true;
+        options[resolvedOption]?.();
+        return listener(result.ok ? { ok: true, value: result.value.map(withSignal) } : result, ...rest);
+      },
       // The query for a service configuration, a TXT record, cannot be aborted.
       { ...options, "grpc.service_config_disable_resolution": 1 },
     );
@@ -46,11 +49,16 @@ experimental.registerResolver(scheme, AbortableResolver);
 /**
  * The target and options of a direct gRPC channel whose sockets are destroyed when the signal is aborted. Closing a
  * channel does not close a socket that is still in its TCP or TLS handshake, which would keep the process alive.
+ * @param resolved is called at the end of each lookup, whatever its result.
  */
 export function abortableChannel(
   address: string,
   signal: AbortSignal,
+  resolved?: () => void,
 ): { readonly target: string; readonly options: ChannelOptions } {
   // With `https_proxy` or a similar variable, the library would replace the target, and thus the resolver.
-  return { target: `${scheme}:${address}`, options: { [signalOption]: signal, "grpc.enable_http_proxy": 0 } };
+  return {
+    target: `${scheme}:${address}`,
+    options: { [signalOption]: signal, [resolvedOption]: resolved, "grpc.enable_http_proxy": 0 },
+  };
 }

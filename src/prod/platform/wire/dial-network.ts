@@ -34,7 +34,7 @@ export class DialNetwork<Options extends DialOptions = DialOptions> implements N
 
   connect(address: Address, service: Service, events: ConnectionEvents): Connection {
     const { turns, dial: secured, distrusted } = this.options;
-    const stream = new FrameStream(turns, bufferLimits[service]);
+    const stream = new FrameStream(turns, bufferLimits[service], service === "client");
     const refusable = service === "client" ? new RefusableConnection(events) : undefined;
     refusable?.attach(stream);
     const wrongProtocol = (why: string): void => distrusted?.(address, service, why);

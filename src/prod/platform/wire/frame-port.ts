@@ -50,7 +50,7 @@ export class FramePort {
       return reject(socket, encodeGreetingResponse("not-understood", unsupportedGreetingText(version)));
     const why = security.refusal(from, service, "read");
     if (why !== undefined) return reject(socket, encodeGreetingResponse("refused", why));
-    const stream = new FrameStream(turns, bufferLimits[service]);
+    const stream = new FrameStream(turns, bufferLimits[service], service === "client");
     turns.enter();
     const events = security.admit(from, service, stream, accept);
     // The node may have closed it immediately, because of its connection limit.
@@ -119,7 +119,7 @@ export function listenTo(
   const parser = new FrameParser((frame) => stream.receive(frame), limits);
   const take = (chunk: Uint8Array): void => {
     const parsed = parser.push(chunk);
-    if (parsed === "more") return;
+    if (parsed === "more") return parser.isWithinFrame ? stream.receiving() : undefined;
     socket.off("data", take).resume();
     // The input is not a valid frame. Notify the remote end, if it is still reading.
     if (parsed === "broken") stream.finish("protocol", true);

@@ -171,6 +171,11 @@ export class FrameParser {
     return this.ending ?? "reset";
   }
 
+  /** Whether a part of a frame has arrived. */
+  get isWithinFrame(): boolean {
+    return this.partial !== undefined;
+  }
+
   /** @param chunk is owned by the parser from now on: frames that it contains entirely are views into it. */
   push(chunk: Uint8Array): Parsed {
     let at = 0;

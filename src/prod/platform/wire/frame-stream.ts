@@ -63,8 +63,11 @@ export class FrameStream implements Connection {
   private ready = false;
   private scheduled = false;
   private ended = false;
+  private readonly reportsParts: boolean;
 
-  constructor(turns: Turns, limits: BufferLimits) {
+  /** @param reportsParts whether the arrival of a part of a frame is reported as `progress`. */
+  constructor(turns: Turns, limits: BufferLimits, reportsParts = false) {
+    this.reportsParts = reportsParts;
     this.turns = turns;
     this.limits = limits;
   }
@@ -132,6 +135,10 @@ export class FrameStream implements Connection {
     if (this.ended) return;
     this.turns.enter();
     this.events?.progress?.();
+  }
+
+  receiving(): void {
+    if (this.reportsParts) this.progress();
   }
 
   receive(frame: Uint8Array): void {

@@ -13,7 +13,7 @@ import { announce, encodeMember, identifyNamespace } from "../../../core/stream/
 import { isRejected, type ProxyOutcome } from "../../../core/stream/proxy-protocol.ts";
 import { RetentionSweep } from "../../../core/stream/retention-sweep.ts";
 import { WriteProxy } from "../../../core/stream/write-proxy.ts";
-import { streamsService } from "../../clients/streams/proxy-messages.ts";
+import { keepaliveMsMax, streamsService } from "../../clients/streams/proxy-messages.ts";
 import { StreamCluster } from "../../clients/streams/stream-cluster.ts";
 import { joinAddress } from "../../platform/process/address.ts";
 import { promisedTask } from "../../platform/process/promised.ts";
@@ -61,7 +61,7 @@ export class ProxyServer {
   private readonly metrics: ProxyMetrics;
   private readonly monitor: Monitor;
   private readonly accessControl: AccessControl;
-  private readonly grpc = new Server(serverOptions);
+  private readonly grpc = new Server({ ...serverOptions, "grpc.keepalive_timeout_ms": keepaliveMsMax });
   private readonly port: GrpcListener;
   private proxy: WriteProxy | undefined;
   private readiness: ProxyReadiness | undefined;

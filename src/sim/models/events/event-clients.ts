@@ -1,4 +1,5 @@
 import { groupId } from "../../../core/base/brand.ts";
+import { entryBodyBytesMax } from "../../../core/base/entry.ts";
 import { QuorumlogError } from "../../../core/base/errors.ts";
 import { runSteps, runTask, type Task } from "../../../core/base/task.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../../core/base/units.ts";
@@ -17,10 +18,12 @@ import { type EventSession, eventLog } from "./event-log.ts";
 
 const group = groupId("events");
 const timeout = 10 * second;
+const pendingBytesMax = 4 * entryBodyBytesMax;
 const limits = { ...defaultLimits, segmentBytes: 8_192 * kibibyte, reserveBytes: 256 * kibibyte };
-/** Together they take a thin link longer than the timeout. The first is small, so that a reader underestimates them. */
+/** Together they take a thin link longer than the timeout. The first is small, and the last nearly the largest. */
 const largeCommits = 30;
 const largeEventChars = 96 * kibibyte;
+const largestEventChars = entryBodyBytesMax - kibibyte;
 
 /** Applications that fill a stream with a burst of appends, and read it, on healthy nodes with production's limits. */
 export class EventClients implements SimService {
@@ -31,7 +34,7 @@ export class EventClients implements SimService {
       createNode: (spec, ports) => coreNode(spec, ports, () => new EventStore(), limits),
     },
   };
-  readonly restWithin: Micros = 300 * second;
+  readonly restWithin: Micros = 600 * second;
   acked = 0;
   private readonly world: ServiceWorld;
   private isFinished = false;
@@ -49,10 +52,14 @@ export class EventClients implements SimService {
 
   private connect(host: ClientHost): EventSession & { readonly writer: EventWriter } {
     const client = new Client(
-      clientConfig({ group, peers: this.world.machines["node"] ?? [], name: host.name }),
+      clientConfig({ group, peers: this.world.machines["node"] ?? [], name: host.name, pendingBytesMax }),
       host,
     );
-    return { client, window: new ReadWindow(host.clock), writer: new EventWriter() };
+    return {
+      client,
+      window: new ReadWindow(host.clock, () => client.receivingAt),
+      writer: new EventWriter(),
+    };
   }
 
   private *run(host: ClientHost): Task<void> {
@@ -71,9 +78,10 @@ export class EventClients implements SimService {
       let pending = count;
       const versions: number[] = [];
       for (let number = 0; number < count; number++) {
-        const events = [String(number).padEnd(isLarge && number > 0 ? largeEventChars : 0)];
+        const chars = number === count - 1 ? largestEventChars : largeEventChars;
+        const events = [String(number).padEnd(isLarge && number > 0 ? chars : 0)];
         const append = newAppend(stream, events, { id: String(number), expectedVersion: "any", timeMs: 0 });
-        runTask(session.writer.append(eventLog(session, 10 * timeout), append), (error, result) => {
+        runTask(session.writer.append(eventLog(session, 30 * timeout), append), (error, result) => {
           if (error !== undefined && !(error instanceof QuorumlogError)) throw error;
           host.process.conditions?.runHandler();
           if (result !== undefined) versions[number] = result.version;

@@ -35,7 +35,12 @@ export function eventLog(
     query: (query) => {
       const input = new TextEncoder().encode(JSON.stringify(query));
       const send = call(
-        (options, done) => client.query({ program: eventsProgram, input }, { ...options, target }, done),
+        (options, done) =>
+          client.query(
+            { program: eventsProgram, input },
+            { ...options, target, measuresSilence: true },
+            done,
+          ),
         jsonOutcome<CommitPage>,
       );
       return (done) => window.send({ timeout, call: send }, done);
@@ -45,7 +50,7 @@ export function eventLog(
         {
           timeout,
           bytes,
-          call: (got, timeouts) => client.get(index, { timeout: timeouts * timeout }, got),
+          call: (got) => client.get(index, { timeout, measuresSilence: true }, got),
           sizeOf: ({ body }) => body.length,
         },
         done,

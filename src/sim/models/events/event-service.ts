@@ -66,7 +66,7 @@ export class EventService implements SimService {
     const peers = this.world.machines["node"] ?? [];
     const network = droppingResponses(host, () => this.isEnding);
     const client = new Client(clientConfig({ group, peers, name: host.name }), { ...host, network });
-    return { client, window: new ReadWindow(host.clock) };
+    return { client, window: new ReadWindow(host.clock, () => client.receivingAt) };
   }
 
   private *write(host: ClientHost): Task<void> {

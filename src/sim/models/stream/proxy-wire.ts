@@ -98,9 +98,14 @@ export class SimProxies implements ProxyNetwork {
 
   dial(address: Address, events: ProxyLinkEvents, namespaceId?: string): ProxyLink {
     const outbox = new Outbox();
+    let isEstablished = false;
     const awaitingPing = [(): void => events.opened()];
     const connection = this.wire.connect(address, proxyProtocol, {
-      opened: () => outbox.send(connection, encode({ namespaceId })),
+      progress: () => void (isEstablished || events.resolving?.()),
+      opened: () => {
+        isEstablished = true;
+        outbox.send(connection, encode({ namespaceId }));
+      },
       frame: (frame) => {
         if (frame.length === ping.length) return awaitingPing.shift()?.();
         const [id, outcome] = decodeResponse(frame);

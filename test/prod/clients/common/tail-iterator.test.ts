@@ -81,7 +81,7 @@ describe("the iterator of a tail", () => {
 
   it("fails when it is idle for too long", async () => {
     const tail = new FakeTail();
-    const iterator = new TailIterator(tail.open, { ...always, idleMsMax: 20 });
+    const iterator = new TailIterator(tail.open, { ...always, idleMsMax: 20, silentMs: () => 20 });
     tail.give(0);
     expect(indexesOf(await iterator.next())).to.deep.equal([0]);
     expect((await faultOf(iterator.next())).code).to.equal("timeout");

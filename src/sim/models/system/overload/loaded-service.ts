@@ -67,6 +67,8 @@ export interface LoadOptions {
   readonly hasFaults: boolean;
   /** Whether all clients write to the same stream. */
   readonly isShared: boolean;
+  /** Whether a client may get its first write before it has found its server. */
+  readonly connectsLazily?: boolean;
 }
 
 export type CreateLoadedService = (world: ServiceWorld, options: LoadOptions) => LoadedService;

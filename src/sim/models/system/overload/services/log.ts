@@ -12,7 +12,7 @@ import { type Mark, marksIn } from "../marks.ts";
 const group = groupId("log");
 const timeout = 5 * second;
 
-export const loadedLog: CreateLoadedService = (world) => {
+export const loadedLog: CreateLoadedService = (world, { connectsLazily }) => {
   const clientOn = (host: ClientHost): Client =>
     new Client(clientConfig({ group, peers: world.machines["log"] ?? [], name: host.name }), host);
   return {
@@ -30,7 +30,7 @@ export const loadedLog: CreateLoadedService = (world) => {
     bodyBytesMax: entryBodyBytesMax,
     *connect(host) {
       const client = clientOn(host);
-      yield* wait((done) => client.readIndex({ timeout, target: "leader" }, done));
+      if (!connectsLazily) yield* wait((done) => client.readIndex({ timeout, target: "leader" }, done));
       return {
         hasSpaceFor: (body) => client.hasSpaceFor([body]),
         write: (body, timeout, done) =>
