@@ -30,6 +30,8 @@ export class Cpu {
   /** The connections that are still due in this round, and since when the first one has had its turn. */
   private round: EventTarget[] = [];
   private turnStartedAt: Micros = 0;
+  /** How many of `others` may still run before the next round. Undefined until this round has ended. */
+  private othersDue: number | undefined;
   /** The event that has had its wait, and is back in the scheduler. */
   private released: SimEvent | undefined;
   /** Set whenever an event waits. */
@@ -78,15 +80,24 @@ export class Cpu {
     const { scheduler } = this;
     this.isWakeScheduled = false;
     if (this.busyUntil > scheduler.now) return this.scheduleWake();
-    this.released = this.nextInput() ?? this.others.shift();
+    this.released = this.nextInput() ?? this.nextOther();
     if (this.released === undefined) {
       this.round = [...this.inputs.keys()];
       this.turnStartedAt = scheduler.now;
-      this.released = this.nextInput();
+      this.othersDue = undefined;
+      this.released = this.nextInput() ?? this.nextOther();
     }
     if (this.released === undefined) return;
     scheduler.schedule(scheduler.now, this.released);
     this.scheduleWake();
+  }
+
+  /** Like `setImmediate`, a callback that one of these schedules runs after the next round of input. */
+  private nextOther(): SimEvent | undefined {
+    this.othersDue ??= this.others.length;
+    if (this.othersDue === 0) return undefined;
+    this.othersDue -= 1;
+    return this.others.shift();
   }
 
   private nextInput(): SimEvent | undefined {

@@ -115,6 +115,19 @@ describe("the CPU of a process", () => {
     expect(run().map(({ at }) => at)).to.eql([0, 110, 320]);
   });
 
+  it("handles input between the callbacks of a chain of `soon`", () => {
+    const { world, processes, connect, run } = hosts({ "process.frameTime": millisecond });
+    const [inbound, outbound] = [connect(0, 1), connect(1, 2)];
+    const clock = world.clock(processes[1]);
+    const chain = (left: number): void => {
+      outbound.send(frame(1));
+      if (left > 0) clock.soon(() => chain(left - 1));
+    };
+    chain(100);
+    world.scheduler.call(10 * millisecond, () => inbound.send(frame(2)));
+    expect(run().find(({ to }) => to === 1).at).to.be.within(10 * millisecond, 12 * millisecond);
+  });
+
   it("lets connections and timers take turns with a backlog", () => {
     const { world, processes, connect, run } = hosts({ "process.frameTime": millisecond });
     const [heavy, light] = [connect(0, 1), connect(2, 1)];
