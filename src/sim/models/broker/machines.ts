@@ -76,6 +76,7 @@ export function brokerRole({
   const machines = ["broker", "spare"].flatMap((kind) => world.machines[kind] ?? []);
   return {
     groups: [group],
+    ...(setup.nodeLimits && { limits: setup.nodeLimits }),
     createNode: (spec, ports) => {
       const last = brokers.get(spec.node)?.replica;
       accidents.beforeStart(spec.node, last);
@@ -163,6 +164,7 @@ export function brokerRole({
         { ...spec, ...(retention && { retention }) },
         { ...ports, network },
         () => replica,
+        setup.nodeLimits,
       );
       groups.set(spec.node, node.groups.get(group));
       let isDraining = false;

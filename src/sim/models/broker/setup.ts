@@ -2,6 +2,7 @@ import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../../c
 import { type Capacity, defaultCapacity } from "../../../core/broker/capacity.ts";
 import type { MessagingSettings } from "../../../core/broker/messaging-settings.ts";
 import type { Clock } from "../../../core/io/clock.ts";
+import type { NodeLimits } from "../../../core/node/config.ts";
 import type { Dice } from "../../engine/dice.ts";
 import type { WorkloadWorld } from "../../engine/scenario.ts";
 import { defaultDelayLevels, shortDelayLevels } from "./model/delays.ts";
@@ -34,6 +35,8 @@ export interface Setup {
   readonly backlogBytes: number;
   /** `drainSeconds`. Without it, each stop picks a short time, or closes the broker as if every step had timed out. */
   readonly drainTime?: Micros;
+  /** The limits of the brokers' log, if they are not the simulator's small ones. */
+  readonly nodeLimits?: NodeLimits;
   /** Whether the brokers require signatures. */
   readonly hasAcl: boolean;
   /** `aclAdminUnrestricted`. */

@@ -1,5 +1,6 @@
 import { forEachConcurrently, runSteps, type Task, wait } from "../../../core/base/task.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { bodyBytesMax } from "../../../core/broker/limits.ts";
 import { pause } from "../../../core/io/pause.ts";
 import { TopicCreation } from "../../../core/queue/create-topic.ts";
 import { QueueFault } from "../../../core/queue/fault.ts";
@@ -7,8 +8,10 @@ import type { NewJob, StoredJob } from "../../../core/queue/job-format.ts";
 import type { Lease } from "../../../core/queue/lease.ts";
 import { Producer } from "../../../core/queue/producer.ts";
 import { type JobResult, stopTimeMax, Worker } from "../../../core/queue/worker.ts";
+import { worldDice } from "../../engine/dice.ts";
 import type { CreateService, ServiceWorld } from "../../engine/service.ts";
 import { BrokerGroups } from "../broker/brokers.ts";
+import { nodeLimits } from "../system/overload/loaded-service.ts";
 import { JobHistory, type TrackedJob } from "./job-history.ts";
 import { plainBrokers, QueueProcess } from "./queue-process.ts";
 
@@ -19,8 +22,9 @@ const patience: Micros = 300 * second;
 /** On a thin link, the large backlog takes longer than its lease. */
 const backlogs = {
   small: { jobs: 48, bytes: 100, leaseMs: 3_000 },
-  /** Near the limit of a simulated broker. */
   large: { jobs: 24, bytes: 120 * kibibyte, leaseMs: 9_000 },
+  /** One of these jobs takes up to 34 s to arrive, which its lease must cover. */
+  largest: { jobs: 2, bytes: bodyBytesMax - kibibyte, leaseMs: 60_000 },
 };
 
 /** The real queue client on healthy brokers. No handler fails, so only the client's conditions can repeat a job. */
@@ -28,6 +32,7 @@ class QueueClients extends BrokerGroups {
   readonly restWithin: Micros = 600 * second;
   private readonly world: ServiceWorld;
   private readonly history: JobHistory;
+  private readonly backlog: (typeof backlogs)["small"];
   /** The highest attempt that a handler has started, by the commit log offset of the stored copy. */
   private readonly attempts = new Map<number, number>();
   /** This describes the whole run, although the pauses end with the faults. */
@@ -40,7 +45,9 @@ class QueueClients extends BrokerGroups {
   private step: (() => string) | undefined = () => "the topic is created";
 
   constructor(world: ServiceWorld) {
-    super(world, plainBrokers);
+    const hasLargest = world.hasLargePayloads && worldDice(world, "backlog").oneIn(3);
+    super(world, { ...plainBrokers, ...(hasLargest && { nodeLimits }) });
+    this.backlog = backlogs[hasLargest ? "largest" : world.hasLargePayloads ? "large" : "small"];
     this.world = world;
     this.history = new JobHistory(world, topic, [group]);
     this.hasPauses = world.world.settings["client.pause"] > 0;
@@ -69,7 +76,7 @@ class QueueClients extends BrokerGroups {
     yield* new TopicCreation(context, { name: topic, queues: 4 }).run(() => false);
     this.step = () => "the sends to many topics end";
     if (!world.hasLargePayloads) yield* this.overload(operator);
-    const { jobs, bytes, leaseMs } = world.hasLargePayloads ? backlogs.large : backlogs.small;
+    const { jobs, bytes, leaseMs } = this.backlog;
     this.step = () => "the jobs are sent";
     const producer = this.producerOf(operator);
     const backlog = Array.from({ length: jobs }, () => history.add({ data: new Uint8Array(bytes) }, false));
