@@ -274,6 +274,8 @@ class JobQueues extends BrokerGroups {
     const producer = this.producerOf(operator);
     const jobs = [true, false, false].map((isPoison) => history.add({ data: new Uint8Array(1) }, isPoison));
     this.crasherBatch = jobs;
+    // Only one worker remains, and it is down for longer than a lease, so the jobs keep returning together.
+    this.workers[0]?.suspend(false);
     for (const job of jobs)
       producer.send(topic, job, 30 * second, (error, id) => history.sent(job, error, id));
     yield* this.until(
@@ -282,6 +284,9 @@ class JobQueues extends BrokerGroups {
       () => this.readDeadLetters(operator),
     );
     this.crasherBatch = [];
+    this.workers[0]?.start();
+    // The last crash may be recent.
+    yield* pause(operator.context.clock, 2 * leaseMs * millisecond);
     for (const job of jobs)
       if (!job.isPoison && history.handlingOf(job, groups[0]).isDead)
         history.fail(
@@ -294,7 +299,7 @@ class JobQueues extends BrokerGroups {
   private planFor(group: string, job: TrackedJob, lease: Lease): HandlerPlan | undefined {
     if (this.crasherBatch.includes(job))
       return job.isPoison && group === groups[0]
-        ? { time: millisecond, result: { kind: "crashed" } }
+        ? { time: millisecond, result: { kind: "crashed", downTime: 1.2 * leaseMs * millisecond } }
         : { time: 20 * millisecond, result: { kind: "completed" } };
     const { activeProbe: probe, world } = this;
     if (job.key?.endsWith(downSuffix) && !this.clients.isFinished)

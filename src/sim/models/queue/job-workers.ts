@@ -11,7 +11,7 @@ import type { QueueProcess } from "./queue-process.ts";
 /** How a handler behaves. */
 export interface HandlerPlan {
   readonly time: Micros;
-  readonly result: JobResult | { readonly kind: "crashed" };
+  readonly result: JobResult | { readonly kind: "crashed"; readonly downTime: Micros };
 }
 
 export interface WorkerRun {
@@ -128,8 +128,9 @@ export class SupervisedWorker {
     const ended = this.run.exclusion?.started(group, job, lease);
     process.after(time, () => {
       if (result.kind === "crashed") {
+        const { world } = this.run;
         process.crash();
-        return this.launch();
+        return world.at(world.now() + result.downTime, () => this.launch());
       }
       emit(result.kind === "completed" ? "completes" : "fails");
       if (result.kind === "completed") history.completed(group, job);
