@@ -11,6 +11,8 @@ import { type Mark, marksIn } from "../marks.ts";
 
 const group = groupId("log");
 const timeout = 5 * second;
+/** Longer than the slowest lookup of a client. */
+const firstCallTimeout = 15 * second;
 
 export const loadedLog: CreateLoadedService = (world, { connectsLazily }) => {
   const clientOn = (host: ClientHost): Client =>
@@ -39,7 +41,7 @@ export const loadedLog: CreateLoadedService = (world, { connectsLazily }) => {
     },
     *readBack(host) {
       const client = clientOn(host);
-      const last = yield* wait<number>((done) => client.readIndex({ timeout }, done));
+      const last = yield* wait<number>((done) => client.readIndex({ timeout: firstCallTimeout }, done));
       const marks: Mark[] = [];
       yield* wait<void>((done) => {
         const tail = client.tail(
