@@ -67,6 +67,7 @@ import { powerLoss } from "./power-loss.ts";
 import { program } from "./program.ts";
 import { programUpgrade } from "./program-upgrade.ts";
 import { queueClients } from "./queue-clients.ts";
+import { queueOutage } from "./queue-outage.ts";
 import { readonly } from "./readonly.ts";
 import { replaceDisks } from "./replace-disks.ts";
 import { restore } from "./restore.ts";
@@ -150,6 +151,7 @@ export const scenarios: readonly Scenario[] = [
   jobQueue,
   jobRetention,
   jobRepair,
+  queueOutage,
   brokerProxy,
   brokerBacklog,
   ledgerFailover,

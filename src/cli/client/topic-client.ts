@@ -2,6 +2,12 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { GroupCounts } from "../../core/broker/consume/group-counts.ts";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { looseJson } from "../../core/broker/protocol/loose-json.ts";
+import {
+  downText,
+  missingGroupsIn,
+  missingHostsIn,
+  unseenGroupsIn,
+} from "../../core/broker/protocol/missing-groups.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/protocol/remoting.ts";
 import { RemotingClient } from "../../prod/clients/queues/remoting-client.ts";
 import { CommandFault } from "../../prod/platform/process/command-fault.ts";
@@ -28,6 +34,15 @@ export interface Leader {
   readonly cluster: string;
   readonly address: string;
 }
+
+interface Listing {
+  readonly groups: Route["brokerDatas"];
+  /** The names of the groups that are down. */
+  readonly down: readonly string[];
+}
+
+/** Lets a command go on without a broker group that is down, and receives its name. */
+type SkipGroup = (name: string) => void;
 
 const pollMs = 100;
 
@@ -81,69 +96,96 @@ export class TopicClient {
     return [...jsonOf<{ topicList: readonly string[] }>(response).topicList].sort();
   }
 
-  /** @returns undefined if the topic does not exist. */
-  async route(topic: string): Promise<Route | undefined> {
+  private lookUp(topic: string): Promise<RemotingCommand> {
     const options = { accepted: [responseCodes.noTopic] };
-    const response = await this.request(
-      "reads",
-      this.nameServer,
-      requests.getRouteOfTopic,
-      { topic },
-      options,
-    );
+    return this.request("reads", this.nameServer, requests.getRouteOfTopic, { topic }, options);
+  }
+
+  /** @returns undefined if no running group has the topic. */
+  async route(topic: string): Promise<Route | undefined> {
+    const response = await this.lookUp(topic);
     return response.code === responseCodes.success ? jsonOf<Route>(response) : undefined;
   }
 
-  /** The leaders of the groups that host a topic. It waits for an election in progress. */
-  leadersOfTopic(topic: string): Promise<readonly Leader[]> {
+  private async hostsOf(topic: string): Promise<Listing | undefined> {
+    const response = await this.lookUp(topic);
+    const { code, fields } = response;
+    const down = [...missingHostsIn(fields), ...unseenGroupsIn(fields)].map(({ name }) => name);
+    if (code === responseCodes.success) return { groups: jsonOf<Route>(response).brokerDatas, down };
+    return down.length === 0 ? undefined : { groups: [], down };
+  }
+
+  /** The leaders of the groups that host a topic. It waits for an election in progress, and for a group that is down. */
+  leadersOfTopic(topic: string, skip?: SkipGroup): Promise<readonly Leader[]> {
     return this.leaders(async () => {
-      const route = await this.route(topic);
-      if (route !== undefined) return route.brokerDatas;
+      const hosts = await this.hostsOf(topic);
+      if (hosts !== undefined) return hosts;
       // The name server learns the topics from the leaders, so it cannot know of any during an election.
-      await this.leadersOfCluster(undefined);
-      const again = await this.route(topic);
-      if (again !== undefined) return again.brokerDatas;
+      await this.leadersOfCluster(undefined, () => undefined);
+      const again = await this.hostsOf(topic);
+      if (again !== undefined) return again;
       const text = `topic ${topic} does not exist\nCreate it with \`quorumlog topic create ${topic}\`.`;
       throw new CommandFault("no-such-topic", text);
-    });
+    }, skip);
   }
 
-  /** The leaders of a cluster's groups, or of all groups. It waits for an election in progress. */
-  leadersOfCluster(cluster: string | undefined): Promise<readonly Leader[]> {
+  /** As `leadersOfTopic`, for a cluster's groups, or for all groups. */
+  leadersOfCluster(cluster: string | undefined, skip?: SkipGroup): Promise<readonly Leader[]> {
     return this.leaders(async () => {
       const response = await this.request("reads", this.nameServer, requests.getClusterInfo, {});
-      const all = Object.values(jsonOf<Cluster>(response).brokerAddrTable);
-      const groups = all.filter((group) => cluster === undefined || group.cluster === cluster);
-      if (groups.length > 0 || all.length === 0) return groups;
+      const [running, missing] = [
+        Object.values(jsonOf<Cluster>(response).brokerAddrTable),
+        missingGroupsIn(response.fields),
+      ];
+      const isWanted = (group: { readonly cluster: string }): boolean =>
+        group.cluster === (cluster ?? group.cluster);
+      const all = [...running, ...missing];
+      if (all.some(isWanted) || all.length === 0)
+        return { groups: running.filter(isWanted), down: missing.filter(isWanted).map(({ name }) => name) };
       const known = [...new Set(all.map((group) => group.cluster))].join(", ");
       throw new CommandFault("no-such-cluster", `there is no cluster ${cluster}; available: ${known}`);
-    });
+    }, skip);
   }
 
-  private async leaders(find: () => Promise<Route["brokerDatas"]>): Promise<readonly Leader[]> {
+  private async leaders(
+    find: () => Promise<Listing>,
+    skip: SkipGroup | undefined,
+  ): Promise<readonly Leader[]> {
     let leaders: readonly Leader[] = [];
-    await this.until("a broker group has no leader, or no broker is registered", "later", async () => {
-      const groups = await find();
+    let down: readonly string[] = [];
+    const failure = (): string =>
+      down[0] === undefined ? "a broker group has no leader, or no broker is registered" : downText(down[0]);
+    await this.until(failure, "later", async () => {
+      const listing = await find();
+      const { groups } = listing;
+      down = listing.down;
       leaders = groups.flatMap(({ brokerName, cluster, brokerAddrs: { "0": address } }) =>
         address === undefined ? [] : [{ brokerName, cluster, address }],
       );
-      return groups.length > 0 && leaders.length === groups.length;
+      return (
+        groups.length > 0 && leaders.length === groups.length && (skip !== undefined || down.length === 0)
+      );
     });
+    for (const name of down) skip?.(name);
     return leaders;
   }
 
   /** Polls within the time limit. @throws CommandFault unavailable, with `failure` as its message. */
-  async until(failure: string, retry: "later" | "unknown", holds: () => Promise<boolean>): Promise<void> {
+  async until(
+    failure: () => string,
+    retry: "later" | "unknown",
+    holds: () => Promise<boolean>,
+  ): Promise<void> {
     const deadline = performance.now() + this.run.timeoutMs;
     while (!(await holds())) {
-      if (performance.now() >= deadline) throw new CommandFault("unavailable", failure, retry);
+      if (performance.now() >= deadline) throw new CommandFault("unavailable", failure(), retry);
       await pause(pollMs);
     }
   }
 
-  async queues(topic: string): Promise<readonly TopicQueue[]> {
+  async queues(topic: string, skip?: SkipGroup): Promise<readonly TopicQueue[]> {
     const queues: TopicQueue[] = [];
-    for (const { address } of await this.leadersOfTopic(topic)) {
+    for (const { address } of await this.leadersOfTopic(topic, skip)) {
       const response = await this.request("reads", address, requests.getTopicStats, { topic });
       for (const row of rowsOf([jsonOf<OffsetTable<TopicRow>>(response)]))
         queues.push({ ...row, leader: address });

@@ -25,8 +25,13 @@ export class TopicReader {
   private readonly client: TopicClient;
   private readonly topic: string;
   private readonly cursors = new Map<string, Cursor>();
+  private readonly notify: (text: string) => void;
+  /** The broker groups that were down at the last refresh, and have been reported. */
+  private down = new Set<string>();
 
-  constructor(client: TopicClient, topic: string) {
+  /** @param notify receives the reports of outages. */
+  constructor(client: TopicClient, topic: string, notify: (text: string) => void) {
+    this.notify = notify;
     this.client = client;
     this.topic = topic;
   }
@@ -41,7 +46,8 @@ export class TopicReader {
   }
 
   /** The messages that arrive from now on. It survives outages, and reports them. */
-  async *follow(notify: (text: string) => void): AsyncGenerator<TopicMessage> {
+  async *follow(): AsyncGenerator<TopicMessage> {
+    const { notify } = this;
     for (let isDown = false; ; await pause(pollMs)) {
       try {
         await this.refresh(undefined);
@@ -59,7 +65,12 @@ export class TopicReader {
 
   /** Learns the current leaders and the end of each queue. */
   private async refresh(last: number | undefined): Promise<void> {
-    for (const queue of await this.client.queues(this.topic)) {
+    const down = new Set<string>();
+    const queues = await this.client.queues(this.topic, (name) => down.add(name));
+    for (const name of down.difference(this.down))
+      this.notify(`the broker group ${name} is down, so its messages are omitted`);
+    this.down = down;
+    for (const queue of queues) {
       const key = `${queue.brokerName} ${queue.queueId}`;
       const next = Math.max(
         queue.minOffset,

@@ -3,7 +3,6 @@ import { kibibyte } from "../../core/base/units.ts";
 import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
 import {
   defaultTopic,
-  fixedTopicFields,
   isGroupName,
   propertyNames,
   requests,
@@ -40,7 +39,11 @@ import { TopicReader } from "./topic-reader.ts";
 interface CreateValues {
   readonly queues: number;
   readonly cluster?: string;
+  readonly nameServer: string;
 }
+
+/** For a command that works without a broker group that is down, or reports that itself. */
+const goOn = (): void => undefined;
 
 interface SendValues extends SourceValues {
   readonly key?: string;
@@ -88,7 +91,7 @@ export function topicProgram(finish: Finish = () => undefined): Command {
   ): Promise<void> =>
     act(command, async (run, topics) => {
       // The name server knows no dead letters of a broker group that has no leader.
-      await topics.leadersOfCluster(undefined);
+      await topics.leadersOfCluster(undefined, goOn);
       await withQueueClient(run, command.opts<{ nameServer: string }>().nameServer, (client) =>
         work(run, client),
       );
@@ -175,6 +178,14 @@ export function topicProgram(finish: Finish = () => undefined): Command {
     .action((topic: string, _, command: Command) =>
       act(command, (run, client) => remove(run, client, topic)),
     );
+  define("forget-brokers", "Stop waiting for a broker group that is gone for good.")
+    .addArgument(
+      new Argument("<name>", "its brokerName").argParser(matching(/^\P{Cc}{1,255}$/u, "1 to 255 characters")),
+    )
+    .option("-y, --yes", "do not ask for confirmation")
+    .action((name: string, { nameServer }: { nameServer: string }, command: Command) =>
+      act(command, (run, client) => forgetBrokers(run, client, name, nameServer)),
+    );
   return program;
 }
 
@@ -201,26 +212,46 @@ async function create(
   run: ClientRun,
   client: TopicClient,
   topic: string,
-  values: CreateValues,
+  { queues, cluster, nameServer }: CreateValues,
 ): Promise<void> {
-  const leaders = await client.leadersOfCluster(values.cluster);
-  const clusters = [...new Set(leaders.map(({ cluster }) => cluster))];
+  const leaders = await client.leadersOfCluster(cluster, goOn);
+  const clusters = [...new Set(leaders.map((leader) => leader.cluster))];
   if (clusters.length > 1)
     throw new CommandFault("bad-arguments", `choose a cluster with --cluster: ${clusters.join(", ")}`);
-  const missing = async (): Promise<readonly Leader[]> => {
-    const hosts = (await client.route(topic))?.brokerDatas ?? [];
-    return leaders.filter((leader) => !hosts.some(({ brokerName }) => brokerName === leader.brokerName));
-  };
-  const queues = String(values.queues);
-  const fields = { ...fixedTopicFields, topic, readQueueNums: queues, writeQueueNums: queues, perm: "6" };
-  const targets = await missing();
-  for (const { address } of targets) await client.request("writes", address, requests.createTopic, fields);
-  // The next command looks the topic up, so wait until the brokers have registered it.
-  await client.until("the name server has not learned of the topic", "unknown", async () => {
-    return (await missing()).length === 0;
+  await withQueueClient(run, nameServer, async (queue) => {
+    const created = await queue.create(topic, { ...run.options, queues, cluster: clusters[0] });
+    await run.print({ topic, created }, created ? `created ${topic}` : `${topic} already exists`);
   });
-  const created = targets.length > 0;
-  await run.print({ topic, created }, created ? `created ${topic}` : `${topic} already exists`);
+}
+
+/** One name server that still knew the group would remind the brokers of it, so this needs all of them. */
+async function forgetBrokers(
+  run: ClientRun,
+  client: TopicClient,
+  brokerName: string,
+  nameServers: string,
+): Promise<void> {
+  await run.confirm(
+    `Go on without the broker group ${brokerName}? Its messages are abandoned, and keys move.`,
+  );
+  let wasKnown = false;
+  await client.until(
+    () => `the other broker groups have not yet dropped ${brokerName}`,
+    "unknown",
+    async () => {
+      let isRecorded = false;
+      for (const server of nameServers.split(";")) {
+        const { fields } = await client.request("writes", server, requests.forgetBrokerGroup, { brokerName });
+        wasKnown ||= fields["wasKnown"] === "true";
+        isRecorded ||= fields["isRecorded"] === "true";
+      }
+      return !isRecorded;
+    },
+  );
+  await run.print(
+    { brokerGroup: brokerName, forgotten: wasKnown },
+    wasKnown ? `forgot ${brokerName}` : `${brokerName} is not known`,
+  );
 }
 
 async function describe(run: ClientRun, client: TopicClient, topic: string): Promise<void> {
@@ -244,7 +275,7 @@ async function send(
   { key, tag, queue, lines }: SendValues,
 ): Promise<void> {
   const single = lines === true ? undefined : await readItem(run, source);
-  const leaders = await client.leadersOfTopic(topic);
+  const leaders = await client.leadersOfTopic(topic, queue === undefined ? goOn : undefined);
   // One group receives the whole input, so that it keeps its order. A given queue is always the same group's.
   const sorted = [...leaders].sort((a, b) => (a.brokerName < b.brokerName ? -1 : 1));
   const leader = sorted[queue === undefined ? Math.floor(Math.random() * sorted.length) : 0] as Leader;
@@ -274,9 +305,9 @@ async function send(
 }
 
 async function tail(run: ClientRun, client: TopicClient, topic: string, values: TailValues): Promise<void> {
-  const reader = new TopicReader(client, topic);
   const notify = (text: string): void => void process.stderr.write(`${escapeControls(text)}\n`);
-  const parts = [reader.stored(values.last), ...(values.follow === true ? [reader.follow(notify)] : [])];
+  const reader = new TopicReader(client, topic, notify);
+  const parts = [reader.stored(values.last), ...(values.follow === true ? [reader.follow()] : [])];
   let left = values.count ?? Number.POSITIVE_INFINITY;
   for (const part of parts)
     for await (const { brokerName: broker, message } of part) {
@@ -313,8 +344,12 @@ async function remove(run: ClientRun, client: TopicClient, topic: string): Promi
   for (const { address } of leaders)
     await client.request("writes", address, requests.deleteTopicInBroker, { topic });
   await client.forget(topic);
-  await client.until("the name server still lists the topic", "unknown", async () => {
-    return (await client.route(topic)) === undefined;
-  });
+  await client.until(
+    () => "the name server still lists the topic",
+    "unknown",
+    async () => {
+      return (await client.route(topic)) === undefined;
+    },
+  );
   await run.print({ topic, deleted: true }, `deleted ${topic}`);
 }

@@ -41,6 +41,7 @@ import { releaseBytesMax } from "./limits.ts";
 import { defaultMessaging, type MessagingSettings } from "./messaging-settings.ts";
 import { aboutBrokerGroup } from "./objects.ts";
 import { defaultOperationSettings, type OperationSettings } from "./operation-settings.ts";
+import { PeerGroups } from "./peer-groups.ts";
 import { sendReply } from "./produce/replies.ts";
 import { Sends } from "./produce/sends.ts";
 import { AddresseeCheck, groupIdFields } from "./protocol/addressee.ts";
@@ -119,6 +120,7 @@ export class Broker {
   private readonly context: BrokerContext;
   readonly statistics: Statistics;
   readonly disk: DiskGuard;
+  readonly peerGroups: PeerGroups;
   private readonly sends: Sends;
   private readonly pulls: Pulls;
   private readonly redirects: PullRedirects;
@@ -178,6 +180,7 @@ export class Broker {
       releaseBytesMax: options.releaseBytesMax ?? releaseBytesMax,
     };
     this.sends = new Sends(this.context);
+    this.peerGroups = new PeerGroups(this.context);
     const host = this.forwardingHost();
     this.redirects = new PullRedirects(this.context, host);
     const retries = new RetryExchange(this.context, this.sends);

@@ -1,11 +1,15 @@
 import { LogError } from "../base/errors.ts";
-import { type Micros, second } from "../base/units.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Address } from "../io/network.ts";
 import type { OutboundWire, WireNetwork } from "../io/wire.ts";
+import { topicsMax } from "./limits.ts";
 import { groupIdFields } from "./protocol/addressee.ts";
 import { requests, responseCodes } from "./protocol/codes.ts";
-import { decodeCommand, encodeCommand, remotingProtocol } from "./protocol/remoting.ts";
+import { clusterPeers, type PeerChange, peersMax } from "./protocol/missing-groups.ts";
+import { decodeCommand, encodeCommand, type RemotingCommand, remotingProtocol } from "./protocol/remoting.ts";
+import { name as nameShape } from "./protocol/request-rules.ts";
+import { list, parsed, record } from "./protocol/shapes.ts";
 import type { Topic } from "./state/entries.ts";
 
 export interface BrokerIdentity {
@@ -23,6 +27,8 @@ export interface BrokerIdentity {
   /** The term in which it was elected. */
   readonly term: number;
   readonly topics: Iterable<Topic>;
+  /** As in `BrokerState`. Undefined unless it is the leader, and can store changes. */
+  readonly peers?: { get(topic: string): readonly string[] | undefined } | undefined;
 }
 
 /** Our own header fields of a registration, which Apache's name servers ignore. */
@@ -40,6 +46,9 @@ export function followerId(self: string, members: readonly { readonly node: stri
 }
 
 const repeatTime: Micros = 3 * second;
+/** A new topic is created in the other groups at about the same time. The response to the next registration names them. */
+const repeatTimeAfterChange: Micros = 300 * millisecond;
+const changesShape = list(record({ topic: nameShape, peers: list(nameShape, peersMax) }), topicsMax);
 /**
  * A name server that does not respond within this time is considered down, even if the connection is open.
  */
@@ -54,6 +63,7 @@ export class Registration {
   problem: string | undefined;
   private readonly ports: { readonly clock: Clock; readonly network: WireNetwork };
   private readonly identity: () => BrokerIdentity | undefined;
+  private readonly learn: (changes: readonly PeerChange[]) => void;
   private connection: OutboundWire | undefined;
   private isOpen = false;
   private timer: Timer | undefined;
@@ -64,12 +74,17 @@ export class Registration {
   /** Whether topics have changed since the last registration. */
   private isOutdated = false;
 
-  /** @param identity returns undefined while the last registration should stay in force. */
+  /**
+   * @param identity returns undefined while the last registration should stay in force.
+   * @param learn receives what the name server knows better than the identity's `peers`.
+   */
   constructor(
     ports: { readonly clock: Clock; readonly network: WireNetwork },
     service: Address,
     identity: () => BrokerIdentity | undefined,
+    learn: (changes: readonly PeerChange[]) => void,
   ) {
+    this.learn = learn;
     this.ports = ports;
     this.service = service;
     this.identity = identity;
@@ -88,10 +103,16 @@ export class Registration {
       },
       frame: (frame) => {
         this.responseTimer?.cancel();
-        const why = refusalIn(frame);
+        const response = responseIn(frame);
+        const why = refusalIn(response);
         this.problem = why && `the name server ${this.service} refuses this broker: ${why}`;
         this.isAnswered = true;
         if (this.isOutdated) this.registerSoon();
+        if (response === undefined || why !== undefined || response.body.length === 0 || this.isStopped)
+          return;
+        // Apache's name servers send another body.
+        const changes = parsed(new TextDecoder().decode(response.body), changesShape) ?? [];
+        this.learn(changes.map(({ topic, peers }) => [topic, peers]));
       },
       drained: () => undefined,
       closed: () => {
@@ -119,9 +140,14 @@ export class Registration {
     if (!this.isOpen || this.isStopped) return;
     const { clock } = this.ports;
     this.timer?.cancel();
-    this.timer = clock.at(clock.monotonic() + repeatTime, () => this.register());
+    const delay = this.isOutdated && identity?.peers !== undefined ? repeatTimeAfterChange : repeatTime;
+    this.timer = clock.at(clock.monotonic() + delay, () => this.register());
     if (identity === undefined) return;
-    const { cluster, name, address, id, term, topics, groupId } = identity;
+    const { cluster, name, address, id, term, topics, groupId, peers } = identity;
+    // Most topics have the same peers, so each refers to a set. The first is the rest of the cluster.
+    const peerSets = new Map([[JSON.stringify(peers?.get(clusterPeers) ?? []), 0]]);
+    const numberOf = (set: readonly string[] | undefined): number | undefined =>
+      set && peerSets.getOrInsert(JSON.stringify(set), peerSets.size);
     const topicConfigTable = Object.fromEntries(
       [...topics].map(({ name: topicName, readQueues, writeQueues, permission }) => [
         topicName,
@@ -132,6 +158,7 @@ export class Registration {
           writeQueueNums: Math.floor(writeQueues),
           perm: permission,
           topicSysFlag: 0,
+          quorumlogPeers: numberOf(peers?.get(topicName)),
         },
       ]),
     );
@@ -163,6 +190,7 @@ export class Registration {
           JSON.stringify({
             topicConfigSerializeWrapper: { topicConfigTable, dataVersion: { stateVersion: term } },
             filterServerList: [],
+            quorumlogPeerSets: peers && Array.from(peerSets.keys(), (set) => JSON.parse(set)),
           }),
         ),
       }),
@@ -184,13 +212,19 @@ export class Registration {
   }
 }
 
-/** @returns undefined if the response reports success. */
-function refusalIn(frame: Uint8Array): string | undefined {
+/** @returns undefined if it is malformed. */
+function responseIn(frame: Uint8Array): RemotingCommand | undefined {
   try {
-    const { code, remark } = decodeCommand(frame);
-    return code === responseCodes.success ? undefined : remark?.slice(0, remarkCharsMax) || `code ${code}`;
+    return decodeCommand(frame);
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
-    return "its response is malformed";
+    return undefined;
   }
+}
+
+/** @returns undefined if the response reports success. */
+function refusalIn(response: RemotingCommand | undefined): string | undefined {
+  if (response === undefined) return "its response is malformed";
+  const { code, remark } = response;
+  return code === responseCodes.success ? undefined : remark?.slice(0, remarkCharsMax) || `code ${code}`;
 }

@@ -104,7 +104,16 @@ export class BrokerService {
         this.storeHost.ip = this.listener?.ip?.() ?? this.storeHost.ip;
         this.broker.start();
         this.registrations = nameServices.map(
-          (service) => new Registration({ clock, network: wires }, service, () => this.identity()),
+          (service) =>
+            new Registration(
+              { clock, network: wires },
+              service,
+              () => this.identity(),
+              (changes) => {
+                if (this.broker.isLeaderReady && !this.broker.isHandingOver)
+                  this.broker.peerGroups.learn(changes);
+              },
+            ),
         );
         this.openVipChannel();
         done();
@@ -128,6 +137,7 @@ export class BrokerService {
       term,
       groupId: group()?.cluster,
       topics: this.routedTopics(),
+      peers: isLeaderReady && this.state.format >= 5 ? this.state.peers : undefined,
     };
   }
 

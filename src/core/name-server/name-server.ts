@@ -1,19 +1,21 @@
 import { type Micros, mebibyte, second } from "../base/units.ts";
 import { configResponse, updateConfig } from "../broker/admin/config-requests.ts";
-import { queueIdMax } from "../broker/limits.ts";
+import { queueIdMax, topicsMax } from "../broker/limits.ts";
 import { aboutBrokerGroup } from "../broker/objects.ts";
 import { groupIdFields } from "../broker/protocol/addressee.ts";
-import { permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
+import { deadLetterTopicOf, permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
+import { missingFields, peersMax } from "../broker/protocol/missing-groups.ts";
 import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
 import { RemotingConnection, type RemotingResponse, refuse } from "../broker/protocol/remoting-server.ts";
 import { nameServerRules, name as nameShape } from "../broker/protocol/request-rules.ts";
-import { integer, jsonBody, optional, record, validEntries } from "../broker/protocol/shapes.ts";
+import { integer, jsonBody, list, optional, record, validEntries } from "../broker/protocol/shapes.ts";
 import { followerIdField } from "../broker/registration.ts";
 import { toJson } from "../broker/state/entries.ts";
 import { checkRegistered } from "../broker/state/invariants.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
+import { GroupMemory } from "./group-memory.ts";
 import { NameServerValues, type ValuesLocation } from "./name-server-values.ts";
 
 const brokersMax = 10_000;
@@ -46,6 +48,7 @@ const topicShape = record({
   writeQueueNums: queueCount,
   perm: bits,
   topicSysFlag: optional(bits),
+  quorumlogPeers: optional(integer(0, topicsMax)),
 });
 const registrationShape = record({
   topicConfigSerializeWrapper: record({
@@ -53,6 +56,7 @@ const registrationShape = record({
     topicConfigTable: validEntries(nameShape, topicShape),
     dataVersion: optional(record({ stateVersion: version, counter: version })),
   }),
+  quorumlogPeerSets: optional(list(list(nameShape, peersMax), topicsMax + 1)),
 });
 type TopicConfig = ReturnType<typeof topicShape>;
 
@@ -86,6 +90,12 @@ export interface NameServerOptions {
 
 const encoder = new TextEncoder();
 
+/** A header field with a list, if that is not empty, and the request is from one of our own clients. */
+const ownField = (request: Fields, name: string, groups: readonly object[]): Fields =>
+  request[groupIdFields.wanted] === undefined || groups.length === 0
+    ? {}
+    : { [name]: JSON.stringify(groups.slice(0, peersMax)) };
+
 /**
  * The name server, which gives clients the routes to brokers. It persists no routes: every broker re-registers
  * periodically, and is dropped when its connection closes or it falls silent.
@@ -98,6 +108,7 @@ export class NameServer {
   private readonly terms = new Map<string, number>();
   /** Each group's topics, as its leader registered them. */
   private readonly topics = new Map<string, Map<string, TopicConfig>>();
+  private readonly memory = new GroupMemory(this.topics);
   /** The size of the registration that brought each group's topics. */
   private readonly tableBytes = new Map<string, number>();
   /** Groups of Apache's brokers. They register changes singly, and their tools delete topics here. */
@@ -128,10 +139,9 @@ export class NameServer {
     return { brokers: all.length, groups, leaders: all.filter(({ id }) => id === 0).length };
   }
 
-  /** The groups whose topics are known, but which have no registered broker. */
+  /** The groups that are known, but have no registered broker. */
   get absentGroups(): readonly string[] {
-    const live = this.groups();
-    return [...this.topics.keys()].filter((name) => !live.has(name));
+    return this.memory.missing(this.groups()).map(({ name }) => name);
   }
 
   get unwritableGroups(): readonly string[] {
@@ -168,8 +178,9 @@ export class NameServer {
     const name = this.brokers.get(address)?.name ?? "";
     this.brokers.delete(address);
     // A group that restarts with empty directories starts again at the first term.
-    if (![...this.brokers.values()].some((broker) => broker.name === name))
-      for (const known of [this.terms, this.incremental, this.unwritable]) known.delete(name);
+    if ([...this.brokers.values()].some((broker) => broker.name === name)) return;
+    this.memory.left(name, this.unwritable.has(name));
+    for (const known of [this.terms, this.incremental, this.unwritable]) known.delete(name);
   }
 
   private handle(connection: WireConnection, request: RemotingCommand): RemotingResponse {
@@ -184,7 +195,11 @@ export class NameServer {
       case requests.getClusterInfo:
         return {
           body: encoder.encode(this.clusterInfo()),
-          fields: { ...this.extension?.(fields, connection), ...this.groupIds(fields, () => true) },
+          fields: {
+            ...this.extension?.(fields, connection),
+            ...this.groupIds(fields, () => true),
+            ...ownField(fields, missingFields.groups, this.memory.missing(this.groups())),
+          },
         };
       case requests.getRouteOfTopic:
         return this.route(request);
@@ -215,6 +230,8 @@ export class NameServer {
       case requests.wipeWritePermission:
       case requests.addWritePermission:
         return this.setWritable(fields["brokerName"] ?? "", code === requests.addWritePermission);
+      case requests.forgetBrokerGroup:
+        return this.forgetGroup(fields["brokerName"] ?? "");
       case requests.getNameServerConfig:
         return configResponse(this.config);
       case requests.updateNameServerConfig:
@@ -277,6 +294,25 @@ export class NameServer {
         this.topics.get(name)?.delete(topic);
   }
 
+  /** The field `isRecorded` is true until the leaders of the other groups have dropped it too. */
+  private forgetGroup(name: string): RemotingResponse {
+    const running = this.groups();
+    if (running.has(name))
+      return refuse(
+        responseCodes.illegalMessage,
+        `the broker group ${name} is running; stop its brokers first`,
+      );
+    const isRecorded = this.memory.isRecorded(name, running);
+    const wasKnown = isRecorded || this.absentGroups.includes(name);
+    if (wasKnown) this.dropTable(name, true);
+    return { fields: { wasKnown: String(wasKnown), isRecorded: String(isRecorded) } };
+  }
+
+  private dropTable(name: string, isForGood: boolean): void {
+    for (const map of [this.topics, this.tableBytes, this.terms]) map.delete(name);
+    this.memory.dropped(name, isForGood);
+  }
+
   private setWritable(name: string, isWritable: boolean): RemotingResponse {
     const isKnown = this.groups().has(name);
     if (isWritable) this.unwritable.delete(name);
@@ -288,7 +324,8 @@ export class NameServer {
   private register(connection: WireConnection, fields: Fields, body: Uint8Array): RemotingResponse {
     const { brokerName: name = "", brokerAddr: address = "", clusterName: cluster = "", brokerId } = fields;
     const id = Number(brokerId);
-    const { topicConfigTable, dataVersion } = jsonBody(body, registrationShape).topicConfigSerializeWrapper;
+    const { topicConfigSerializeWrapper, quorumlogPeerSets: peerSets } = jsonBody(body, registrationShape);
+    const { topicConfigTable, dataVersion } = topicConfigSerializeWrapper;
     const term = dataVersion?.stateVersion ?? 0;
     const groupId = fields[groupIdFields.id] || undefined;
     const holder = this.claim({ name, address, groupId });
@@ -326,6 +363,7 @@ export class NameServer {
       for (const [topic, config] of topicConfigTable) topics.set(topic, config);
       this.topics.set(name, topics);
       this.tableBytes.set(name, bytes);
+      this.memory.registered(name, cluster, peerSets ?? []);
       if (isIncremental) this.incremental.add(name);
       else this.incremental.delete(name);
     }
@@ -341,7 +379,8 @@ export class NameServer {
     });
     this.onRegistered?.(fields);
     if (id === 0) checkRegistered([...this.brokers.values()].filter((broker) => broker.name === name));
-    return {};
+    const changes = id === 0 && peerSets !== undefined ? this.memory.changesFor(name, this.groups()) : [];
+    return changes.length === 0 ? {} : { body: toJson(changes.map(([topic, peers]) => ({ topic, peers }))) };
   }
 
   /** The topics of a group outlive its brokers, until their space is needed. */
@@ -353,8 +392,7 @@ export class NameServer {
     };
     if (fits()) return true;
     const live = this.groups();
-    for (const other of this.topics.keys())
-      if (!live.has(other)) for (const map of [this.topics, this.tableBytes, this.terms]) map.delete(other);
+    for (const other of this.topics.keys()) if (!live.has(other)) this.dropTable(other, false);
     return fits();
   }
 
@@ -383,8 +421,19 @@ export class NameServer {
     const { topic = "", acceptStandardJsonOnly } = fields;
     const groups = this.groups();
     const holding = [...this.topics].filter(([name, topics]) => topics.has(topic) && groups.has(name));
+    const hosts = this.memory.missingHosts(topic, groups);
+    // Each group creates a dead-letter topic on its own, so the others may not have recorded that.
+    const mayHaveOthers = holding.length + hosts.length === 0 || topic.startsWith(deadLetterTopicOf(""));
+    const missing = {
+      ...ownField(fields, missingFields.hosts, hosts),
+      ...ownField(fields, missingFields.unseen, mayHaveOthers ? this.memory.unseen() : []),
+    };
     if (holding.length === 0)
-      return { code: responseCodes.noTopic, remark: `no broker has the topic ${topic.slice(0, 255)}` };
+      return {
+        code: responseCodes.noTopic,
+        remark: `no broker has the topic ${topic.slice(0, 255)}`,
+        fields: missing,
+      };
     const brokerDatas = holding.map(([name]) => {
       const brokers = groups.get(name) ?? [];
       const brokerAddrs = Object.fromEntries(
@@ -403,7 +452,7 @@ export class NameServer {
     const json = JSON.stringify({ brokerDatas, filterServerTable: {}, queueDatas });
     const isStandard = version >= standardJsonVersion || acceptStandardJsonOnly === "true";
     return {
-      fields: this.groupIds(fields, (name) => this.topics.get(name)?.has(topic) === true),
+      fields: { ...this.groupIds(fields, (name) => this.topics.get(name)?.has(topic) === true), ...missing },
       body: encoder.encode(isStandard ? json : json.replace(/([{,])"(\d+)":/g, "$1$2:")),
     };
   }

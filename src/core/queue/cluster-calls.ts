@@ -1,8 +1,9 @@
 import { type Done, type Task, wait } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { RemotingRequest } from "../broker/client/remoting-links.ts";
-import { groupsIn, type RegisteredGroup } from "../broker/client/topic-route.ts";
+import { groupsIn, leaderlessText, type RegisteredGroup } from "../broker/client/topic-route.ts";
 import { requests, responseCodes } from "../broker/protocol/codes.ts";
+import { missingGroupsIn } from "../broker/protocol/missing-groups.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import { Backoff } from "../io/backoff.ts";
 import type { Timer } from "../io/clock.ts";
@@ -17,7 +18,7 @@ const lookUpTimeout: Micros = second;
 /** @throws QueueFault unavailable */
 export function leaderOf(group: RegisteredGroup): string {
   if (group.leader !== undefined) return group.leader;
-  throw new QueueFault("unavailable", `the broker group ${group.name} has no leader`);
+  throw new QueueFault("unavailable", leaderlessText(group));
 }
 
 /** The requests of one call that concerns every broker group of a cluster. */
@@ -67,9 +68,12 @@ export class ClusterCalls {
       this.askNameServers(done),
     ))
       if (response instanceof Error) why = response.message;
-      else
+      else {
         for (const group of groupsIn(response.body))
           if (byName.get(group.name)?.leader === undefined) byName.set(group.name, group);
+        for (const group of missingGroupsIn(response.fields))
+          byName.getOrInsert(group.name, { ...group, leader: undefined, isDown: true });
+      }
     const clusters = [...new Set([...byName.values()].map((group) => group.cluster))];
     if (clusters.length === 0) throw new QueueFault("unavailable", why);
     if (cluster === undefined ? clusters.length > 1 : !clusters.includes(cluster))

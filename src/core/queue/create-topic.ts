@@ -2,7 +2,9 @@ import { type Task, wait } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { RegisteredGroup, TopicRoute } from "../broker/client/topic-route.ts";
 import { fixedTopicFields, permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
+import { looseJson } from "../broker/protocol/loose-json.ts";
 import { ClusterCalls, leaderOf } from "./cluster-calls.ts";
+import { QueueFault } from "./fault.ts";
 import type { QueueContext } from "./topic-leaders.ts";
 
 export interface NewTopic {
@@ -17,8 +19,8 @@ export interface NewTopic {
 const creationTimeMax: Micros = 2 * second;
 
 /**
- * Creates a topic in every broker group of a cluster, unless any of them has it. It never extends or changes a topic,
- * because that would move keys. So it begins only while every group has a leader.
+ * Creates a topic in every broker group of a cluster. It begins only while each of them has a leader, because it never
+ * extends a topic that has had a message: that would move keys.
  */
 export class TopicCreation {
   /** Whether a request to create the topic has been sent. */
@@ -28,6 +30,8 @@ export class TopicCreation {
   private readonly calls: ClusterCalls;
   /** The requests to create the topic, except those that another client has preceded. */
   private creations = 0;
+  /** Whether a group had the topic before this call sent any. */
+  private exists = false;
 
   constructor(context: QueueContext, topic: NewTopic) {
     this.context = context;
@@ -47,8 +51,30 @@ export class TopicCreation {
   *run(isOver: () => boolean): Task<boolean> {
     const { clock } = this.context;
     const patientUntil = clock.monotonic() + creationTimeMax;
-    yield* this.calls.repeat(isOver, (groups) => this.attempt(groups, clock.monotonic() < patientUntil));
-    return this.creations > 0;
+    try {
+      yield* this.calls.repeat(isOver, (groups) => this.attempt(groups, clock.monotonic() < patientUntil));
+      return this.creations > 0;
+    } catch (error) {
+      // A topic that exists needs no rights.
+      if (this.exists && error instanceof QueueFault && error.code === "not-authorised") return false;
+      throw error;
+    }
+  }
+
+  /** Whether the topic has never had a message, as after a creation that was interrupted. */
+  private *isUnused(hosts: readonly RegisteredGroup[]): Task<boolean> {
+    for (const group of hosts) {
+      const { code, body } = yield* this.calls.ask(group, {
+        code: requests.getTopicStats,
+        fields: { topic: this.topic.name },
+      });
+      if (code !== responseCodes.success) continue;
+      const { offsetTable } = looseJson<{ offsetTable: { [queue: string]: { maxOffset: number } } }>(
+        new TextDecoder().decode(body),
+      );
+      if (Object.values(offsetTable).some(({ maxOffset }) => maxOffset > 0)) return false;
+    }
+    return true;
   }
 
   /** @returns true once the creation is complete. */
@@ -61,9 +87,13 @@ export class TopicCreation {
       const { code } = yield* calls.ask(group, { code: requests.getTopicConfig, fields: { topic } });
       (code === responseCodes.noTopic ? lacking : having).push(group);
     }
-    const isNew = this.hasBegun || having.length === 0;
+    this.exists ||= !this.hasBegun && having.length > 0;
+    const isPartial = !this.hasBegun && having.length > 0 && lacking.length > 0;
+    if (isPartial && isPatient) return undefined;
+    const isInterrupted =
+      isPartial && having.length + lacking.length === groups.length && (yield* this.isUnused(having));
+    const isNew = this.hasBegun || having.length === 0 || isInterrupted;
     if (isNew) groups.forEach(leaderOf);
-    else if (lacking.length > 0 && isPatient) return undefined;
     const count = String(queues);
     const perm = String(permissions.read | permissions.write);
     const fields = {

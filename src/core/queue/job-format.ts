@@ -4,9 +4,9 @@ import { utf8 } from "../base/utf8.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../broker/limits.ts";
 import { delayMsMax } from "../broker/produce/delay.ts";
 import { isSystemProperty, propertyNames } from "../broker/protocol/codes.ts";
-import { type Failure, failureShape, parsed } from "../broker/protocol/failure.ts";
+import { type Failure, failureShape } from "../broker/protocol/failure.ts";
 import { joinProperties, messageId, propertiesOf, type StoredMessage } from "../broker/protocol/message.ts";
-import { bytesOf } from "../broker/protocol/shapes.ts";
+import { bytesOf, parsed } from "../broker/protocol/shapes.ts";
 import { originalTopicOf } from "../broker/state/origins.ts";
 import { QueueFault } from "./fault.ts";
 

@@ -4,7 +4,7 @@ import { type Micros, millisecond, second } from "../base/units.ts";
 import { addressedTo } from "../broker/client/addressees.ts";
 import type { AbandonRequest, RemotingLinks, RemotingRequest } from "../broker/client/remoting-links.ts";
 import { type RouteCache, routeLifetime } from "../broker/client/route-cache.ts";
-import type { TopicRoute } from "../broker/client/topic-route.ts";
+import { leaderlessText, type TopicRoute } from "../broker/client/topic-route.ts";
 import { forwardedField } from "../broker/forward/frames.ts";
 import { responseCodes } from "../broker/protocol/codes.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
@@ -141,7 +141,7 @@ export class TopicLeaders {
     this.routes = routes;
     const leaderless = routes.find(({ leader }) => leader === undefined);
     if (routes.length === 0) this.problem = noTopicText(this.topic);
-    else if (leaderless !== undefined) this.problem = `the broker group ${leaderless.name} has no leader`;
+    else if (leaderless !== undefined) this.problem = leaderlessText(leaderless);
     // A paused or partitioned broker would hold its requests even after it has been replaced.
     for (const { route, suspectAt, abandon } of [...this.inFlight]) {
       const { leader = route.leader } = routes.find(({ name }) => name === route.name) ?? {};

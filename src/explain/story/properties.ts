@@ -452,6 +452,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "On a slow link, a queue client wastes no delivery, and knows the outcome of most sends.",
   },
+  "queue-outage": {
+    subject: "service",
+    sentence: "While a broker group is down, no key moves, and no call that needs the group succeeds.",
+  },
   "queue-repair": {
     subject: "service",
     sentence: "A failed job records its error, and an operator's replay, discard or pause takes effect once.",

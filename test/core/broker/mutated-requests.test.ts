@@ -274,6 +274,7 @@ const nameSamples: readonly Sample[] = [
   [requests.registerBroker, registration("b", 1, "t")],
   ...lookups,
   [requests.deleteTopicInNameService, { fields: { topic: "t" } }],
+  [requests.forgetBrokerGroup, { fields: { brokerName: "gone" } }],
   ...[requests.putValue, requests.getValue, requests.getValues, requests.deleteValue].map(
     (code): Sample => [code, { fields: { namespace: "n", key: "k", value: "v" } }],
   ),

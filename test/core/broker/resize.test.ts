@@ -72,7 +72,13 @@ describe("a change of a topic's queues", () => {
     expect(resize(2, 2, force).remark).to.include("cannot be forced");
     expect(resize(4, 2).code).to.equal(refused);
     expect(resize(4, 2, force).code).to.equal(0);
-    expect(broker.state.topics.get("t")).to.have.keys("name", "readQueues", "writeQueues", "permission");
+    expect(broker.state.topics.get("t")).to.have.keys(
+      "name",
+      "readQueues",
+      "writeQueues",
+      "permission",
+      "mixesHashes",
+    );
     expect(drain()).to.deep.equal(["ordered"]);
     expect(resize(2, 2, force).code).to.equal(refused);
     broker.expireAll();
@@ -202,6 +208,7 @@ describe("a change of a topic's queues", () => {
       readQueues: 64,
       writeQueues: 64,
       permission: 6,
+      mixesHashes: true,
     });
   });
 

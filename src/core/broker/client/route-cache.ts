@@ -14,7 +14,7 @@ export const routeLifetime: Micros = 5 * second;
 const stragglerWaitMax: Micros = second;
 /** The same for a first lookup that has found one group: a name server that has just restarted may lack the others. */
 const secondGroupWaitMax: Micros = 250 * millisecond;
-/** How long a broker group may be missing from the name servers before its message groups move to others. */
+/** How long a group keeps its place although no name server names it. Apache's name only the groups that are running. */
 const missingTimeMax: Micros = 60 * second;
 /** Name servers stop listing a dead leader long before this time. */
 const failureMemory: Micros = 3_600 * second;
@@ -32,11 +32,18 @@ function stableRoutes(
   known: readonly CachedRoute[],
   now: Micros,
 ): CachedRoute[] {
+  const withHistory = (route: TopicRoute): CachedRoute => {
+    if (!route.isDown) return route;
+    const former = known.find(({ name }) => name === route.name);
+    const missingSince = former === undefined ? now - missingTimeMax : (former.missingSince ?? now);
+    const isLongDown = now - missingSince >= missingTimeMax;
+    return { ...route, groupId: former?.groupId, missingSince, ...(isLongDown && { isLongDown }) };
+  };
   const missing = known
     .filter(({ name }) => !found.some((route) => route.name === name))
     .map((route) => ({ missingSince: now, ...route, leader: undefined }))
     .filter(({ missingSince }) => now - missingSince < missingTimeMax);
-  return [...found, ...missing].sort((a, b) => (a.name < b.name ? -1 : 1));
+  return [...found.map(withHistory), ...missing].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** The broker groups of each topic and their leaders, as the name servers report them. */

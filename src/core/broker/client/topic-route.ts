@@ -5,6 +5,7 @@ import { groupIdFields } from "../protocol/addressee.ts";
 import { permissions, requests, responseCodes } from "../protocol/codes.ts";
 import { looseJson } from "../protocol/loose-json.ts";
 import { hashOf } from "../protocol/message.ts";
+import { downText, missingHostsIn, unseenGroupsIn } from "../protocol/missing-groups.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import { isAddress } from "../protocol/request-rules.ts";
 import type { ListedGroup } from "./addressees.ts";
@@ -19,15 +20,24 @@ export interface TopicRoute {
   readonly leader: string | undefined;
   readonly queues: number;
   readonly perm: number;
+  /** None of its brokers is registered. It keeps its place, so that no message group moves. */
+  readonly isDown?: true;
+  /** This client has not seen it running for a minute. */
+  readonly isLongDown?: true;
 }
 
-/** A broker group that has registered with a name server. */
+/** A broker group that a name server knows. */
 export interface RegisteredGroup {
   readonly name: string;
   readonly cluster: string;
   /** Undefined during an election. */
   readonly leader: string | undefined;
+  readonly isDown?: true;
 }
+
+/** Why a group has no leader. */
+export const leaderlessText = ({ name, isDown }: Pick<TopicRoute, "name" | "isDown">): string =>
+  isDown ? downText(name) : `the broker group ${name} has no leader`;
 
 interface RouteResponse {
   readonly brokerDatas: readonly ListedGroup[];
@@ -71,17 +81,25 @@ export function* askForRoutes(
   let response = yield* request(requests.getRouteOfTopic);
   if (response.code === responseCodes.noTopic) {
     // Only leaders register topics, so a name server that has just restarted knows none.
+    // One that has lost all of them may be cut off from brokers that the client can still use.
     if (leadersIn((yield* request(requests.getClusterInfo)).body).length === 0)
       throw new LogError("unavailable", noLeaderAt(address));
     // The leader may have registered since the first request.
     response = yield* request(requests.getRouteOfTopic);
   }
-  const { code, remark } = response;
-  if (code === responseCodes.noTopic) return [];
+  const { code, remark, fields } = response;
+  const [unseen] = unseenGroupsIn(fields);
+  if (unseen !== undefined) throw new LogError("unavailable", downText(unseen.name));
+  const missing = missingHostsIn(fields).map((host) => ({
+    ...host,
+    leader: undefined,
+    isDown: true as const,
+  }));
+  if (code === responseCodes.noTopic) return missing;
   if (code !== responseCodes.success)
     throw new LogError("unavailable", remark ?? `the name server returned code ${code}`);
   try {
-    return routesIn(response);
+    return [...routesIn(response), ...missing];
   } catch (cause) {
     throw new LogError("unavailable", `the name server ${address} returned a malformed route`, { cause });
   }

@@ -102,6 +102,8 @@ export const requests = {
   listRetries: 290_062,
   /** Not RocketMQ's: lets a group without progress start at a time. */
   startGroup: 290_063,
+  /** Not RocketMQ's: a name server stops waiting for a broker group that is down. */
+  forgetBrokerGroup: 290_064,
 } as const;
 
 export const responseCodes = {

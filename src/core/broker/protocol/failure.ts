@@ -1,5 +1,15 @@
 import { kibibyte } from "../../base/units.ts";
-import { bytesOf, InvalidRequest, integer, list, optional, record, type Shape, text } from "./shapes.ts";
+import {
+  bytesOf,
+  InvalidRequest,
+  integer,
+  list,
+  optional,
+  parsed,
+  record,
+  type Shape,
+  text,
+} from "./shapes.ts";
 
 /** One error of a chain, as text. A long text is truncated, and then ends with `...`. */
 export interface ErrorSummary {
@@ -39,18 +49,6 @@ export const failureShape: Shape<Failure> = record({
   firstFailedAt: time,
   lastFailedAt: time,
 });
-
-/** @returns undefined if the text is missing or invalid. Any producer can set a property. */
-export function parsed<T>(json: string | undefined, shape: Shape<T>): T | undefined {
-  try {
-    if (json === undefined) return undefined;
-    // A shape adds its absent members as undefined.
-    return JSON.parse(JSON.stringify(shape(JSON.parse(json), "the text"))) as T;
-  } catch (error) {
-    if (error instanceof SyntaxError || error instanceof InvalidRequest) return undefined;
-    throw error;
-  }
-}
 
 /** The header field `error` of a request. */
 export const errorField: Shape<RecordedError | undefined> = optional((value, path) => {

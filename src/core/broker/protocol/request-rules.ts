@@ -350,6 +350,7 @@ export const nameServerRules: RequestRules = new Map([
   [requests.deleteValue, rule("admin", { namespace: name, key: name })],
   [requests.getValues, rule("read", { namespace: name })],
   [requests.wipeWritePermission, rule("admin", { brokerName: name })],
+  [requests.forgetBrokerGroup, rule("admin", { brokerName: name })],
   [requests.addWritePermission, rule("admin", { brokerName: name })],
   [requests.getNameServerConfig, rule("admin")],
   [requests.updateNameServerConfig, rule("admin")],

@@ -110,3 +110,15 @@ export function jsonBody<T>(body: Uint8Array, shape: Shape<T>): T {
   }
   return shape(value, "body");
 }
+
+/** @returns undefined if the text is missing or invalid. */
+export function parsed<T>(json: string | undefined, shape: Shape<T>): T | undefined {
+  try {
+    if (json === undefined) return undefined;
+    // A shape adds its absent members as undefined.
+    return JSON.parse(JSON.stringify(shape(JSON.parse(json), "the text"))) as T;
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof InvalidRequest) return undefined;
+    throw error;
+  }
+}

@@ -12,6 +12,7 @@ import { IndexStore } from "../index/index-store.ts";
 import type { RunBuilder, Scheduled } from "../index/run-builder.ts";
 import { deadLetterTopicOf, defaultTopic, permissions, retryTopicOf } from "../protocol/codes.ts";
 import { addressOf } from "../protocol/message.ts";
+import { clusterPeers, type PeerChange } from "../protocol/missing-groups.ts";
 import { ClientOffsets } from "./client-offsets.ts";
 import { isOwnDeadLetters, resolveLetter, stateOfLetter, withoutResolved } from "./dead-letter-states.ts";
 import {
@@ -104,6 +105,8 @@ export class BrokerState implements Application {
   readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
   readonly scheduledCounts: ScheduledCounts = new ScheduledCounts(this.tables);
   readonly groupMessages: GroupMessages = new GroupMessages(this.tables);
+  /** From format 5: the other broker groups that have each topic, and under `clusterPeers`, all others of the cluster. */
+  readonly peers: Table<readonly string[]> = this.tables.define("peers");
   readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
   readonly expiredCounts: ExpiredCounts = new ExpiredCounts(this.tables);
   /**
@@ -295,6 +298,8 @@ export class BrokerState implements Application {
       }
       case kinds.discard:
         return new Uint8Array([Number(this.resolve(fromJson<ResolvedLetter>(content), "discarded"))]);
+      case kinds.peers:
+        return void this.setPeers(fromJson<PeerChange[]>(content));
       case kinds.start:
         return void this.startGroup(fromJson<GroupStart>(content));
       case kinds.expire:
@@ -382,6 +387,12 @@ export class BrokerState implements Application {
     this.beginDeliveries({ group: letter.group, topic });
     resolveLetter(this, letter, resolution);
     return true;
+  }
+
+  private setPeers(changes: readonly PeerChange[]): void {
+    for (const [topic, peers] of changes)
+      if (peers.length === 0) this.peers.delete(topic);
+      else if (topic === clusterPeers || this.topics.has(topic)) this.peers.set(topic, peers);
   }
 
   private startGroup({ group, topic, offsets, seenAt }: GroupStart): void {
@@ -520,7 +531,8 @@ export class BrokerState implements Application {
       if (movesGroups(former, topic)) this.placement.moved(topic.name, this.position);
       this.startAddedQueues(topic, Math.floor(former.readQueues));
     }
-    return void this.setTopic(topic);
+    const mixesHashes = former === undefined ? this.format >= 5 : former.mixesHashes;
+    return void this.setTopic({ ...topic, ...(mixesHashes && { mixesHashes }) });
   }
 
   /** Without an offset, a remoting consumer may start at the end of an added queue, after its first messages. */
@@ -541,6 +553,7 @@ export class BrokerState implements Application {
     this.queues.forgetTopic(name);
     this.clientOffsets.forgetTopic(name);
     this.placement.forgetTopic(name);
+    if (name !== clusterPeers) this.peers.delete(name);
     this.scheduledCounts.forgetTopic(name);
     if (isGroupTopic(name)) this.groupMessages.forgetTopic(name);
     (this.formatOne ?? this.formerQueues)?.forgetTopic(name);

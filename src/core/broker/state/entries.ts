@@ -5,6 +5,7 @@ import type { QueueEntry } from "../index/run-builder.ts";
 import { remembering, transientBytes } from "../protocol/buffers.ts";
 import { permissions, propertyNames } from "../protocol/codes.ts";
 import { encodeMessage, hashOf, type NewMessage } from "../protocol/message.ts";
+import type { PeerChange } from "../protocol/missing-groups.ts";
 import type { CopiedRange } from "./copied-ranges.ts";
 import type { Letter } from "./dead-letter-states.ts";
 import type { Sweep } from "./delayed-messages.ts";
@@ -22,6 +23,8 @@ export interface Topic {
   readonly readQueues: number;
   readonly writeQueues: number;
   readonly permission: number;
+  /** Set by its creation in format 5, and never changed. See `queueOfGroup`. */
+  readonly mixesHashes?: true;
   /** These two are stored for tools, in format 2. */
   readonly order?: true;
   readonly attributes?: { readonly [name: string]: string };
@@ -147,6 +150,7 @@ export const kinds = {
   locks: 23,
   discard: 30,
   start: 31,
+  peers: 32,
 } as const;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -210,6 +214,8 @@ export const acknowledgementsEntry = (receipts: readonly Receipt[]): Uint8Array 
 export const receiptEntry = (receipt: ReceiptChange): Uint8Array => entry(kinds.receipt, toJson(receipt));
 /** From format 5. The outcome is 1 if the message was still a dead letter. */
 export const discardEntry = (letter: ResolvedLetter): Uint8Array => entry(kinds.discard, toJson(letter));
+/** From format 5. */
+export const peersEntry = (changes: readonly PeerChange[]): Uint8Array => entry(kinds.peers, toJson(changes));
 /** From format 5. */
 export const startEntry = (start: GroupStart): Uint8Array => entry(kinds.start, toJson(start));
 /** Switches the group to format 3, from either earlier format. */

@@ -3,7 +3,7 @@ import { isGroupTopic } from "./origins.ts";
 import type { Queue } from "./queues.ts";
 import type { StateTables, Table } from "./state-tables.ts";
 
-export type QueueCounts = Pick<Topic, "readQueues" | "writeQueues">;
+export type QueueCounts = Pick<Topic, "readQueues" | "writeQueues" | "mixesHashes">;
 
 /** Imported topics may have no queues, and those of early versions a fractional number. */
 const whole = (count: number): number => Math.max(1, Math.floor(count));
@@ -16,9 +16,15 @@ export const queuesInUse = ({ readQueues, writeQueues }: QueueCounts): number =>
 export const readableQueue = ({ readQueues }: QueueCounts, queue: number): number =>
   queue % whole(readQueues);
 
-/** @param order the hash of a message group. */
-export const queueOfGroup = (counts: QueueCounts, order: number): number =>
-  readableQueue(counts, order % whole(counts.writeQueues));
+/**
+ * Clients choose the broker group by the remainder of the same hash. Unless it is mixed, each of two groups would use only
+ * every second one of its queues.
+ * @param order the hash of a message group.
+ */
+export function queueOfGroup(counts: QueueCounts, order: number): number {
+  const hash = counts.mixesHashes ? Math.imul(order, 0x9e37_79b1) >>> 12 : order;
+  return readableQueue(counts, hash % whole(counts.writeQueues));
+}
 
 /** Whether a change maps message groups to other queues. */
 export const movesGroups = (from: QueueCounts, to: QueueCounts): boolean =>

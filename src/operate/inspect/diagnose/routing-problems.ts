@@ -10,7 +10,7 @@ export function* routingProblems({ groups, nameServers, brokerProxies }: Snapsho
   const absent = new Set(listing.flatMap(({ report }) => report?.absentGroups ?? []));
   for (const name of absent) {
     if (brokerGroups.some((group) => group.name === name)) continue;
-    const advice = "Start its brokers. If the group was removed, restart the name servers one at a time.";
+    const advice = `Start its brokers. If the group was removed, run \`quorumlog topic forget-brokers ${name}\`.`;
     yield critical("group-absent", `No broker of group ${name} is registered.`, advice);
   }
   if (listing.length > 0 && brokerGroups.length === 0 && absent.size === 0)

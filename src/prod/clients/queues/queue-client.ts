@@ -144,7 +144,7 @@ export class QueueClient {
   /**
    * Creates a topic in every broker group. That needs an admin's rights, unless the topic exists.
    * @returns false if it already existed. It is then left unchanged.
-   * @throws QueueFault
+   * @throws QueueFault, also if the topic is new and a broker group stays down.
    */
   async create(topic: string, options?: CreateTopicOptions): Promise<boolean> {
     const limits = this.limits(options, ["queues", "cluster"]);

@@ -166,7 +166,14 @@ describe("the routes of a gRPC proxy", function () {
     const now = performance.now();
     performance.now = () => now + 61_000;
     ends.push(() => Reflect.deleteProperty(performance, "now"));
-    expect(await leaders(), "not forever").to.deep.equal([fields.brokerAddr]);
+    expect(await leaders(), "however long").to.deep.equal([undefined, fields.brokerAddr]);
+    const offered = async (of: BrokerRoutes) => (await of.offered("orders")).map(({ name }) => name);
+    expect(await offered(routes), "but consumers are no longer sent to it").to.deep.equal(["RaftNode01"]);
+    const started = routesOf(names);
+    expect([(await started.routes("orders")).length, await offered(started)]).to.deep.equal([
+      2,
+      ["RaftNode01"],
+    ]);
   });
 
   it("come from any name server that has them, without waiting for a silent one", async () => {

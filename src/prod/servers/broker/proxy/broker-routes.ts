@@ -7,6 +7,7 @@ import { RouteCache } from "../../../../core/broker/client/route-cache.ts";
 import { isWritable, type TopicRoute } from "../../../../core/broker/client/topic-route.ts";
 import { forwardedField } from "../../../../core/broker/forward/frames.ts";
 import { requests, responseCodes } from "../../../../core/broker/protocol/codes.ts";
+import { downText } from "../../../../core/broker/protocol/missing-groups.ts";
 import type { Fields, RemotingCommand } from "../../../../core/broker/protocol/remoting.ts";
 import { isOutcomeUnknown } from "../../../../core/broker/protocol/remoting-server.ts";
 import { RemotingClient } from "../../../clients/queues/remoting-client.ts";
@@ -55,6 +56,13 @@ export class BrokerRoutes {
     this.client.turns.enter();
     const current = isFresh ? undefined : this.cache.current(topic);
     return current ?? (await (this.cache.has(topic) ? this.lookUp(topic) : this.firstLookUp(topic)));
+  }
+
+  /** The routes that clients are told of. They would keep waiting at a group that has been down for long. */
+  async offered(topic: string): Promise<readonly TopicRoute[]> {
+    const routes = await this.routes(topic);
+    const recent = routes.filter(({ isLongDown }) => !isLongDown);
+    return recent.length > 0 ? recent : routes;
   }
 
   /** A client that gets no route at startup fails permanently, so this retries. */
@@ -142,7 +150,8 @@ export class BrokerRoutes {
         // The time that a pop has rightly waited for messages is not spent on finding a leader.
         if (request.longPop !== undefined)
           until += Math.max(0, Math.min(performance.now(), request.longPop.until) - sentAt);
-      } else if (routes.length > 0) why = "the group currently has no leader";
+      } else if (route?.isDown) why = downText(route.name);
+      else if (routes.length > 0) why = "the group currently has no leader";
       await pause(retryMs);
     }
     if (uncertain === undefined) throw new LogError("unavailable", why);

@@ -177,7 +177,7 @@ export class GrpcProxy {
 
   /** Routes every client back to this proxy, at the address that the client used. */
   private async route({ topic, endpoints }: { topic: Named; endpoints: Endpoints }): Promise<object> {
-    const routes = await this.routes.routes(topic.name);
+    const routes = await this.routes.offered(topic.name);
     if (routes.length === 0)
       return { status: refusal(codes.noTopic, `no broker has the topic ${topic.name}`), messageQueues: [] };
     const messageQueues = routes.flatMap(({ name, queues, perm }) =>
@@ -202,7 +202,7 @@ export class GrpcProxy {
     }: { topic: Named; group: Named | null; endpoints: Endpoints } & FromCaller,
     client: string,
   ): Promise<object> {
-    const routes = await this.routes.routes(topic.name);
+    const routes = await this.routes.offered(topic.name);
     if (group !== null && isGroupName(group.name))
       for (const { name } of routes) void this.messages.adopt({ topic, group, caller }, client, name);
     // A consumer keeps one receive call open for each assignment. Each is served from all queues, whatever its id.

@@ -45,6 +45,7 @@ export const entryKinds = {
   reset: 18,
   discard: 30,
   start: 31,
+  peers: 32,
   abort: 20,
   checks: 21,
   locks: 23,

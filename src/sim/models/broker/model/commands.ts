@@ -30,6 +30,7 @@ export type Command =
   | { readonly kind: "take"; readonly take: Take }
   | { readonly kind: "receipt"; readonly receipt: ReceiptChange }
   | { readonly kind: "acknowledgements"; readonly receipts: readonly ReceiptChange[] }
+  | { readonly kind: "peers" }
   | { readonly kind: "discard"; readonly letter: ResolvedLetter }
   | { readonly kind: "start"; readonly start: GroupStart }
   | { readonly kind: "adoption"; readonly adoption: Adoption }
@@ -65,6 +66,8 @@ export function readCommand(body: Uint8Array): Command {
     }
     case entryKinds.discard:
       return { kind: "discard", letter: parse(content) };
+    case entryKinds.peers:
+      return { kind: "peers" };
     case entryKinds.start:
       return { kind: "start", start: parse(content) };
     case entryKinds.deleteTopic:

@@ -5,8 +5,9 @@ import type { Queue, StateModel } from "./state.ts";
 const isCopyTopic = (name: string): boolean => /^%(RETRY|DLQ)%/.test(name);
 
 /** The queue for a hash, or for a queue that may no longer be written. */
-export const spread = ({ readQueues, writeQueues }: Topic, value: number): number =>
-  (value % writeQueues) % readQueues;
+export const spread = ({ readQueues, writeQueues, mixesHashes }: Topic, value: number): number =>
+  ((mixesHashes ? Number(((BigInt(value) * 2_654_435_761n) % 2n ** 32n) / 4_096n) : value) % writeQueues) %
+  readQueues;
 
 export const isRemapped = (from: Topic, to: Topic): boolean =>
   from.writeQueues !== to.writeQueues ||

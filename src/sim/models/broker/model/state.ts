@@ -316,6 +316,8 @@ export class StateModel {
         return undefined;
       case "locks":
         return void this.changeLocks(command, commitLogOffset);
+      // The checker `queue-outage` observes their effect at the clients.
+      case "peers":
       case "barrier":
         return undefined;
     }
@@ -446,7 +448,8 @@ export class StateModel {
     const former = this.topics.get(name);
     if (former !== undefined && (ifAbsent || (!isForced && isUnsafe(this, topic)))) return "stale";
     if (former !== undefined && isRemapped(former, topic)) this.remappedAt.set(name, at);
-    this.topics.set(name, topic);
+    const isMixed = former?.mixesHashes ?? (former === undefined && this.format >= 5);
+    this.topics.set(name, { ...topic, ...(isMixed && { mixesHashes: true }) });
     // Groups start at the beginning of an added queue.
     for (const { id: queue, first: offset } of this.readQueues(name).slice(former?.readQueues ?? Infinity))
       for (const { group, topic: read } of [...this.offsets.values(), ...this.subscriptions.values()])

@@ -386,6 +386,8 @@ export class BrokerMonitor implements ServerModel {
         return this.timers.trim(first.trim, this.retainedFrom());
       case "postpone":
         return this.timers.release(commands);
+      case "peers":
+        return this.context.state().format < 5 ? "peers are recorded before format 5" : () => undefined;
       case "start":
         return () => undefined;
       case "locks":

@@ -1,8 +1,10 @@
+import { requests } from "../../../../core/broker/protocol/codes.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import type { NameServer } from "../../../../core/name-server/name-server.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
 import type { NameServerModel } from "../model/name-server.ts";
+import { mismatch } from "../model/responses.ts";
 import type { Expectation, MonitoredLink, RequestObserver, ServerModel } from "./link.ts";
 import type { Fail } from "./violations.ts";
 
@@ -23,7 +25,16 @@ export class NameServerMonitor implements ServerModel {
   }
 
   expect(link: MonitoredLink, request: Frame): Expectation {
-    return this.model.handle(link, request);
+    const expected = this.model.handle(link, request);
+    if (request.code === requests.registerBroker) return { ...expected, hasAnyBody: true };
+    return {
+      // The checker `queue-outage` observes at the clients what these fields report.
+      check: ({ fields, ...response }) => {
+        const modelled = Object.entries(fields).filter(([name]) => !/^quorumlog(Missing|Unseen)/.test(name));
+        return mismatch({ ...response, fields: Object.fromEntries(modelled) }, expected);
+      },
+      mayWait: () => false,
+    };
   }
 
   refusesAll(): boolean {

@@ -66,6 +66,7 @@ export class RegistrationModel {
     const { topicConfigTable: topics, dataVersion } = parse<RegistrationBody>(
       frame.body,
     ).topicConfigSerializeWrapper;
+    for (const topic of Object.values(topics)) Object.assign(topic, { quorumlogPeers: undefined });
     const sent = { name, cluster, address, id: Number(brokerId), term: dataVersion?.stateVersion, topics };
     Object.assign(session, { sent, since: this.context.monotonic(), isAnswered: false, overdueTicks: 0 });
     const problem = difference("registration", sent, this.expected());

@@ -8,6 +8,7 @@ import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import { decodeText, type Fields, type Frame } from "../model/frames.ts";
 import { hash, type Message, messageIdOf, parseProperties, sendKeyOf, sizeOf } from "../model/messages.ts";
+import { spread } from "../model/placement.ts";
 import { type Expected, forbidden, noTopic, notServing, outcomeUnknown } from "../model/responses.ts";
 import { Traffic } from "../model/traffic.ts";
 import { startsTransaction } from "../model/transactions.ts";
@@ -106,7 +107,8 @@ export class SendModel {
     // A message group stays in one queue. Other sends go to their topic's write queues in turn.
     const [isSpecified, turn] = [exists && requested >= 0, this.turns.get(topic) ?? this.spread];
     const readable = known?.readQueues ?? queues;
-    const chosen = isSpecified ? requested : order === 0 ? turn % Math.min(queues, readable) : order % queues;
+    const hashed = known === undefined ? order % queues : spread(known, order);
+    const chosen = isSpecified ? requested : order === 0 ? turn % Math.min(queues, readable) : hashed;
     const queue = isDead ? 0 : chosen % readable;
     const dues: (number | undefined)[] = [];
     let half: Half | undefined;
