@@ -6,6 +6,6 @@ import { jobRetention } from "./job-retention.ts";
 export const jobRepair: Scenario = {
   ...jobRetention,
   name: "job-repair",
-  summary: "an operator pauses a group, and replays or discards its dead letters",
+  summary: "an operator pauses a group, and repairs its dead letters",
   createService,
 };

@@ -6,7 +6,7 @@ import { clientScenario } from "./support/service-scenario.ts";
 
 export const ledgerClients: Scenario = clientScenario({
   name: "ledger-clients",
-  summary: "ledger clients pause, and write and read large entries on thin links",
+  summary: "ledger clients pause, and move large entries on thin links",
   roles: { bookie: [3, 4] },
   createService: (world) => new ClientService(world, loadedLedgers),
   duration: 15 * second,

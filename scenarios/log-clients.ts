@@ -6,7 +6,7 @@ import { clientScenario } from "./support/service-scenario.ts";
 
 export const logClients: Scenario = clientScenario({
   name: "log-clients",
-  summary: "log clients pause, and write and read large entries on thin links",
+  summary: "log clients pause, and move large entries on thin links",
   roles: { log: 3 },
   createService: (world) => new ClientService(world, loadedLog),
   duration: 15 * second,

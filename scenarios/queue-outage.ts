@@ -7,10 +7,10 @@ import { queueClients } from "./queue-clients.ts";
 export const queueOutage: Scenario = {
   ...queueClients,
   name: "queue-outage",
-  summary: "one of two broker groups is down, and the name server restarts",
+  summary: "a broker group is down, and the name server restarts",
   roles: { broker: 1, names: 1, second: 1 },
   rolesMin: { broker: 1, names: 1, second: 1 },
-  duration: 5 * second,
+  duration: 10 * second,
   faults: {},
   createService,
 };

@@ -6,7 +6,7 @@ import { clientScenario } from "./support/service-scenario.ts";
 
 export const streamClients: Scenario = clientScenario({
   name: "stream-clients",
-  summary: "stream clients pause, and write and read large records on thin links",
+  summary: "stream clients pause, and move large records on thin links",
   roles: { bookie: 3, proxy: [1, 2] },
   createService: (world) => new ClientService(world, loadedStreams),
   duration: 15 * second,

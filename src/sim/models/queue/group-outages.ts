@@ -30,6 +30,7 @@ class GroupOutages extends BrokerGroups {
   private stored = 0;
   private idPrefixes = 0;
   private isDown = false;
+  private haveFaultsEnded = false;
   /** Undefined at the end. */
   private step: string | undefined = "both groups register";
 
@@ -55,6 +56,11 @@ class GroupOutages extends BrokerGroups {
     operator.after(0, () => runSteps(this.operate(operator)));
   }
 
+  override finish(): void {
+    super.finish();
+    this.haveFaultsEnded = true;
+  }
+
   private *operate(operator: QueueProcess): Task<void> {
     const { context, dice } = operator;
     const { world } = this;
@@ -71,6 +77,8 @@ class GroupOutages extends BrokerGroups {
     this.check(used === 2 * queues, `the keys use ${used} of ${2 * queues} queues`);
     // The leaders record each other within one round of registrations.
     yield* pause(context.clock, 4 * second);
+    // The end of the faults would start the stopped machines.
+    while (!this.haveFaultsEnded) yield* pause(context.clock, 300 * millisecond);
 
     this.step = "the second group is down";
     const starts: (() => void)[] = [];

@@ -30,7 +30,7 @@ const administration = [
   ..."createConsumerGroup createConsumerGroups deleteConsumerGroup resetOffset cloneOffsets".split(" "),
   ..."getConsumerRunningInfo consumeDirectly".split(" "),
   ..."getBrokerConfig updateBrokerConfig getNameServerConfig updateNameServerConfig".split(" "),
-  ..."putValue deleteValue wipeWritePermission addWritePermission".split(" "),
+  ..."putValue deleteValue wipeWritePermission addWritePermission forgetBrokerGroup".split(" "),
 ];
 const registration = ["registerBroker", "unregisterBroker"];
 
