@@ -49,7 +49,7 @@ export interface ClientConfig {
   /** Append calls that are not answered yet, and the bytes of their bodies. */
   readonly pendingAppendsMax: number;
   readonly pendingBytesMax: number;
-  /** Other calls (get, read index, status, transfer) that are not answered yet. */
+  /** Other calls (get, read index, status, transfer) that are not answered yet. As many queries may wait besides. */
   readonly pendingCallsMax: number;
   readonly tailsMax: number;
 

@@ -28,6 +28,7 @@ export type CallRequest =
       readonly outcomes?: boolean;
     }
   | ({ readonly kind: "query" } & ProgramQuery)
+  | ({ readonly kind: "waiting-query"; readonly waitUntil: Micros } & ProgramQuery)
   | { readonly kind: "read-index" }
   | { readonly kind: "status" }
   | { readonly kind: "transfer"; readonly to: NodeId }

@@ -53,13 +53,15 @@ export class ClientMachine {
   /**
    * Why a call is rejected up front: its size, a full queue, or a closed client. Undefined if it is allowed.
    */
-  refusal(kind: "call" | "tail" | readonly Uint8Array[]): LogError | undefined {
+  refusal(kind: "call" | "waiting-query" | "tail" | readonly Uint8Array[]): LogError | undefined {
     if (this.closed) return new LogError("cancelled", "the client is closed");
     if (typeof kind === "object") return this.appender.refusal(kind);
     const { pendingCallsMax, tailsMax } = this.config;
     if (kind === "call" && this.reader.size >= pendingCallsMax) {
       return new LogError("pending-full", `${pendingCallsMax} calls are pending`);
     }
+    if (kind === "waiting-query" && this.reader.waitingQueries >= pendingCallsMax)
+      return new LogError("pending-full", `${pendingCallsMax} queries are waiting`);
     if (kind === "tail" && this.tailer.size >= tailsMax) {
       return new LogError(
         "pending-full",

@@ -56,6 +56,14 @@ export interface ReadOptions extends CallOptions {
   readonly measuresSilence?: boolean | undefined;
 }
 
+export interface QueryOptions extends ReadOptions {
+  /**
+   * For how long to wait while the program answers "not yet", across changes of node. The timeout begins after it.
+   * Default 0.
+   */
+  readonly wait?: Micros | undefined;
+}
+
 /** The positions of a committed batch of entries, and their outcomes. */
 export interface AppendResult {
   /** The term of the last entry. */
@@ -168,8 +176,13 @@ export class Client {
   }
 
   /** Queries the log's program, linearizably. `done` receives the answer, encoded like an outcome. */
-  query(query: ProgramQuery, options: ReadOptions, done: Done<Uint8Array>): CancelHandle {
-    return this.send({ kind: "query", ...query }, options.target ?? "any", options, done, (response) =>
+  query(query: ProgramQuery, options: QueryOptions, done: Done<Uint8Array>): CancelHandle {
+    const { wait = 0 } = options;
+    const request: CallRequest =
+      wait > 0
+        ? { kind: "waiting-query", ...query, waitUntil: this.ports.clock.monotonic() + wait }
+        : { kind: "query", ...query };
+    return this.send(request, options.target ?? "any", options, done, (response) =>
       response.kind === "query" ? response.answer : undefined,
     );
   }
@@ -232,8 +245,10 @@ export class Client {
     done: Done<T>,
     pick: (response: CallResponse) => T | undefined,
   ): CancelHandle {
-    this.throwIfRejected("call");
-    const { now, call, deadline } = this.begin(options);
+    const isWaiting = request.kind === "waiting-query";
+    this.throwIfRejected(isWaiting ? "waiting-query" : "call");
+    const { now, call, deadline: usual } = this.begin(options);
+    const deadline = isWaiting ? request.waitUntil + options.timeout : usual;
     this.calls.set(call, (error, effect) => {
       if (effect?.type !== "answered") done(error, undefined as T);
       else done(undefined, pick(effect.response) as T);
@@ -292,7 +307,7 @@ export class Client {
     this.ports.clock.soon(() => done(undefined, undefined));
   }
 
-  private throwIfRejected(kind: "call" | "tail" | readonly Uint8Array[]): void {
+  private throwIfRejected(kind: "call" | "waiting-query" | "tail" | readonly Uint8Array[]): void {
     const error = this.machine.refusal(kind);
     if (error !== undefined) throw error;
   }

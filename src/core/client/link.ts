@@ -65,7 +65,11 @@ const logResponseTypes: ReadonlySet<ClientResponse["type"]> = new Set([
   "entries",
   "read-index-confirmed",
   "query-answered",
+  "query-expired",
 ]);
+
+/** Requests whose response may be large. */
+const readTypes: ReadonlySet<ClientRequest["type"]> = new Set(["tail", "get", "query", "waiting-query"]);
 
 /** How many response times are kept. A request that more responses have overtaken is not merely queued. */
 const responseTimesMax = 16;
@@ -215,11 +219,12 @@ export class NodeLink {
   /**
    * Sends a request on a ready link, and reports the result to `waiter`. `extra` is added to the request
    * timeout.
+   * @returns its id.
    */
-  request(request: Unnumbered<ClientRequest>, waiter: Waiter, turn: Turn, extra: Micros = 0): void {
+  request(request: Unnumbered<ClientRequest>, waiter: Waiter, turn: Turn, extra: Micros = 0): number {
     const id = this.sendRequest(request, turn);
     if (this.outstanding.size === 0) this.busySince = turn.now;
-    const large = request.type === "tail" || request.type === "get" || request.type === "query";
+    const large = readTypes.has(request.type);
     const isWrite = request.type === "append" || request.type === "open-session";
     this.sent += 1;
     const sentAt = turn.now;
@@ -233,6 +238,17 @@ export class NodeLink {
       extra: isWrite ? Math.max(extra, this.slowWriteAllowance()) : extra,
     });
     this.dueAt = Math.min(this.dueAt, sentAt + this.config.requestTimeout + extra);
+    return id;
+  }
+
+  /** Makes the node give up a waiting query, which would otherwise take a wake-up from another client's. */
+  cancelQuery(requestId: number, turn: Turn): void {
+    if (this.outstanding.get(requestId) === undefined) return;
+    turn.out.push({
+      type: "send",
+      connection: this.connection,
+      request: { type: "cancel-query", requestId },
+    });
   }
 
   /** What slow disks add to the request timeout. A dead node is still detected by pings, which need no sync. */

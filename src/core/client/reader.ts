@@ -1,7 +1,7 @@
 import { unreachable } from "../base/assert.ts";
 import { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
-import type { Micros } from "../base/units.ts";
+import { type Micros, second } from "../base/units.ts";
 import { type ClientRequest, type ClientResponse, errorOf, type Fault } from "../commitlog/protocol.ts";
 import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
@@ -27,12 +27,14 @@ interface PendingCall {
   readonly silenceMax?: Micros | undefined;
   /** Where it was last sent. */
   link?: NodeLink;
+  requestId?: number;
+  sentAt: Micros;
   readonly pace: RetryState;
   /** Whether a request is in flight, and whether an earlier one ended without a definite refusal. */
   readonly attempts: { isOpen: boolean; isUncertain: boolean };
 }
 
-type NewCall = Omit<PendingCall, "pace" | "attempts">;
+type NewCall = Omit<PendingCall, "pace" | "attempts" | "sentAt">;
 
 /** Calls that change something, by what to report when their outcome is unknown. `LogClient` does so for transfers. */
 const changes: { readonly [kind in CallRequest["kind"]]?: string } = {
@@ -48,6 +50,9 @@ const changes: { readonly [kind in CallRequest["kind"]]?: string } = {
  */
 const immediateRedirectsMax = 2;
 
+/** A longer wait takes several requests, because a node that never responds is noticed only after this long. */
+const requestWaitMax: Micros = 10 * second;
+
 /**
  * Handles calls other than appends. Each is sent to one node, and retried at the next until it succeeds or
  * times out. All of them are idempotent.
@@ -57,6 +62,7 @@ export class Reader {
   private readonly router: Router;
   private readonly random: () => number;
   private readonly calls = new NumberMap<PendingCall>();
+  private waitingQueryCount = 0;
   /** Calls waiting to be sent. */
   private queued = new Set<PendingCall>();
   /** The retry state shared by all pending reads of a target. */
@@ -75,8 +81,13 @@ export class Reader {
     this.random = random;
   }
 
+  /** The pending calls, except for waiting queries. */
   get size(): number {
-    return this.calls.size;
+    return this.calls.size - this.waitingQueryCount;
+  }
+
+  get waitingQueries(): number {
+    return this.waitingQueryCount;
   }
 
   /** Whether there is something to send at `now`. */
@@ -87,8 +98,9 @@ export class Reader {
 
   pendingCall(request: NewCall): void {
     const attempts = { isOpen: false, isUncertain: false };
-    const pendingCall = { ...request, pace: this.paceOf(request), attempts };
+    const pendingCall = { ...request, pace: this.paceOf(request), attempts, sentAt: 0 };
     this.calls.set(pendingCall.call, pendingCall);
+    if (request.request.kind === "waiting-query") this.waitingQueryCount += 1;
     this.queued.add(pendingCall);
     this.earliest = Math.min(this.earliest, pendingCall.deadline);
   }
@@ -114,13 +126,15 @@ export class Reader {
         pendingCall.pace.probing = pendingCall.pace.attempt > 0;
         pendingCall.attempts.isOpen = true;
         pendingCall.link = link;
+        pendingCall.sentAt = turn.now;
         // A trim waits for a snapshot, which may take minutes. Pings still detect a dead node.
         const extra = pendingCall.request.kind === "trim" ? Math.max(pendingCall.deadline - turn.now, 0) : 0;
-        link.request(
-          wireRequestOf(pendingCall.request),
+        const request = wireRequestOf(pendingCall.request, turn.now);
+        pendingCall.requestId = link.request(
+          request,
           this.waiterOf(pendingCall, this.take(pendingCall)),
           turn,
-          extra,
+          request.type === "waiting-query" ? request.waitMicros : extra,
         );
       }
     }
@@ -213,6 +227,17 @@ export class Reader {
       return;
     }
     this.onSuccess(first.pace);
+    const { request } = first;
+    if (
+      response.type === "query-expired" &&
+      request.kind === "waiting-query" &&
+      turn.now < request.waitUntil
+    ) {
+      // A node that allows no wait must not be polled in a tight loop.
+      first.pace.notBefore = Math.min(first.sentAt + this.config.retryDelayMin, request.waitUntil);
+      for (const pendingCall of calls) this.queued.add(pendingCall);
+      return;
+    }
     for (const pendingCall of calls) {
       this.remove(pendingCall);
       turn.out.push({ type: "answered", call: pendingCall.call, response: answer });
@@ -265,6 +290,7 @@ export class Reader {
   private remove(pendingCall: PendingCall): void {
     this.calls.delete(pendingCall.call);
     this.queued.delete(pendingCall);
+    if (pendingCall.request.kind === "waiting-query") this.waitingQueryCount -= 1;
     if (!isRead(pendingCall.request)) return;
     const shared = this.paces.get(keyOf(pendingCall.target));
     if (shared === undefined) return;
@@ -274,6 +300,8 @@ export class Reader {
 
   private fail(pendingCall: PendingCall, error: LogError, turn: Turn): void {
     this.remove(pendingCall);
+    const { request, link, requestId } = pendingCall;
+    if (request.kind === "waiting-query" && requestId !== undefined) link?.cancelQuery(requestId, turn);
     turn.out.push({ type: "failed", call: pendingCall.call, error: finalError(pendingCall, error) });
   }
 
@@ -321,7 +349,10 @@ function maySend({ pace }: PendingCall, now: Micros): boolean {
   return now >= pace.notBefore && !pace.probing;
 }
 
-/** Whether a call reads the log. Whatever makes one such call fail usually affects the others too. */
+/**
+ * Whether a call reads the log. Whatever makes one such call fail usually affects the others too. A waiting query does
+ * not count, because the others could not wait for its result.
+ */
 function isRead({ kind }: CallRequest): boolean {
   return kind === "get" || kind === "read-index" || kind === "query";
 }
@@ -355,7 +386,7 @@ function isFinal(request: CallRequest, { code }: Fault): boolean {
   return code === "transfer-failed" || code === "read-only" || code === "disk-full";
 }
 
-function wireRequestOf(request: CallRequest): Unnumbered<ClientRequest> {
+function wireRequestOf(request: CallRequest, now: Micros): Unnumbered<ClientRequest> {
   switch (request.kind) {
     case "get":
       return {
@@ -366,6 +397,10 @@ function wireRequestOf(request: CallRequest): Unnumbered<ClientRequest> {
       };
     case "query":
       return { type: "query", program: request.program, input: request.input };
+    case "waiting-query": {
+      const waitMicros = Math.ceil(Math.min(Math.max(request.waitUntil - now, 0), requestWaitMax));
+      return { type: "waiting-query", program: request.program, input: request.input, waitMicros };
+    }
     case "read-index":
       return { type: "read-index" };
     case "status":
@@ -394,7 +429,9 @@ function callResponseOf(request: CallRequest, response: ClientResponse): CallRes
       if (request.kind !== "get" || response.entry.index !== request.index) return undefined;
       return { kind: "get", entry: response.entry };
     case "query-answered":
-      return request.kind === "query" ? { kind: "query", answer: response.answer } : undefined;
+    case "query-expired":
+      if (request.kind !== "query" && request.kind !== "waiting-query") return undefined;
+      return { kind: "query", answer: response.answer };
     case "read-index-confirmed":
       return request.kind === "read-index" ? { kind: "read-index", index: response.index } : undefined;
     case "status-report":

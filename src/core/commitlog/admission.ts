@@ -56,6 +56,9 @@ export interface SessionSecrets {
   newSecret(index: number): Uint8Array;
 }
 
+/** See `Application.stampCommand`. */
+export type Stamp = (body: Uint8Array) => Uint8Array;
+
 const noDuplicates: readonly number[] = [];
 const noContents: readonly EntryContent[] = [];
 
@@ -73,10 +76,18 @@ export class Admission {
   private readonly table: SessionTable;
   private last: number;
   private readonly secrets: SessionSecrets | undefined;
+  private readonly stamp: Stamp | undefined;
   private key: SessionKey | undefined;
 
   /** @param applied the state machine's sessions as of `lastIndex`, the last entry of the log: the leader's no-op. */
-  constructor(applied: SessionTable, lastIndex: number, limits: CommitLogLimits, secrets?: SessionSecrets) {
+  constructor(
+    applied: SessionTable,
+    lastIndex: number,
+    limits: CommitLogLimits,
+    secrets?: SessionSecrets,
+    stamp?: Stamp,
+  ) {
+    this.stamp = stamp;
     this.secrets = secrets;
     this.key = secrets?.key;
     this.table = applied.clone();
@@ -96,6 +107,21 @@ export class Admission {
   }
 
   admit(batch: AppendBatch): Admitted {
+    const admitted = this.check(batch);
+    const { stamp } = this;
+    if (stamp === undefined || admitted.kind === "refused" || admitted.contents.length === 0) return admitted;
+    let contents: EntryContent[];
+    try {
+      contents = admitted.contents.map((content) => ({ ...content, body: stamp(content.body) }));
+    } catch (cause) {
+      const text = `the program failed to stamp a command, which was not appended: ${String(cause)}`;
+      return { kind: "refused", error: new LogError("program-failed", text, { cause }) };
+    }
+    const tooLarge = this.checkSizes({ ...batch, bodies: contents.map(({ body }) => body) });
+    return tooLarge === undefined ? { ...admitted, contents } : { kind: "refused", error: tooLarge };
+  }
+
+  private check(batch: AppendBatch): Admitted {
     const tooLarge = this.checkSizes(batch);
     if (tooLarge !== undefined) return { kind: "refused", error: tooLarge };
     const { firstSequence, bodies } = batch;

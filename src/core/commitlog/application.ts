@@ -1,3 +1,4 @@
+import type { Clock } from "../io/clock.ts";
 import type { Disk } from "../io/disk.ts";
 
 /** A committed client entry. It has the same content and index on every node. */
@@ -8,6 +9,73 @@ export interface Command {
   readonly body: Uint8Array;
   /** Whether the entry precedes the log's switch to the application's `logFormat`, so that the earlier rules apply. */
   readonly isLegacy?: boolean;
+}
+
+/** The leader's clocks, in whole milliseconds. */
+export interface LeaderTime {
+  /** Since the Unix epoch. It may jump in either direction, also when the leader changes. */
+  readonly wallMs: number;
+  /** Never decreases within a term. Values of different terms cannot be compared. */
+  readonly monotonicMs: number;
+}
+
+/** What a query may depend on besides the state. */
+export interface QueryContext {
+  /** The wall clock of the node that answers, in whole milliseconds since the Unix epoch. */
+  readonly wallMs: number;
+}
+
+/** A range of the body of an entry, as `apply` received that body. */
+export interface EntrySlice {
+  readonly index: number;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** The answer to a query that should wait. `notYet` creates it. */
+export class NotYet<Answer = unknown> {
+  readonly key: string;
+  readonly answerAtTimeout: Answer;
+
+  constructor(key: string, answerAtTimeout: Answer) {
+    this.key = key;
+    this.answerAtTimeout = answerAtTimeout;
+  }
+}
+
+/**
+ * Returned by `answerQuery` to make a query wait. The node asks again each time that the program wakes `key`.
+ * @param answerAtTimeout what the client receives when its wait ends, or at once if it does not wait.
+ */
+export function notYet<Answer>(key: string, answerAtTimeout: Answer): NotYet<Answer> {
+  return new NotYet(key, answerAtTimeout);
+}
+
+/** The log of the node that runs a program. The replicated state must not depend on anything that it returns. */
+export interface ProgramLog {
+  readonly clock: Clock;
+  /** The size of a segment. Retention frees disk space in these units. */
+  readonly segmentBytes: number;
+  /** The free space of the node's disk, as recently measured: 0 while the log finds it full, Infinity if unknown. */
+  freeBytes(): number;
+  /** The index of the first entry that retention has not deleted. */
+  firstIndex(): number;
+  /**
+   * Reads the bodies of applied commands, in the order of `indexes`: as many as fit in `bytesMax`, and at least one.
+   * One that is deleted or unreadable is undefined. They are views into larger blocks. `done` may be called at once.
+   */
+  readMany(
+    indexes: readonly number[],
+    bytesMax: number,
+    done: (bodies: readonly (Uint8Array | undefined)[]) => void,
+  ): void;
+  /** Appends a command, if this node leads. It is not retried. `done` is called once it is applied, or has failed. */
+  append(body: Uint8Array, done: (error: Error | undefined) => void): void;
+  /**
+   * Answers the queries that wait for `key` again, once the current commands are applied.
+   * @param count only so many, beginning with the one that has been asleep longest. Default: all.
+   */
+  wake(key: string, count?: number): void;
 }
 
 /**
@@ -23,10 +91,31 @@ export interface Application {
   /**
    * Answers `LogClient.query`, if the program also has a `programName`. It must not change the state.
    * @param input any JSON value, from any client that may read.
-   * @returns a JSON value of at most 1 MiB.
+   * @returns a JSON value of at most 1 MiB, or `notYet`. A program with `slicesOf` returns bytes instead of JSON.
    * @throws Refusal for the client. Any other exception fails only the query.
    */
-  answerQuery?(input: unknown): unknown;
+  answerQuery?(input: unknown, context: QueryContext): unknown;
+  /** Called once by a node, before it restores or applies anything. */
+  attachLog?(log: ProgramLog): void;
+  /**
+   * Called by the leader just before a command enters the log, and possibly again if Raft defers it. A retry of a
+   * command that is already in the log keeps its first stamp. An exception refuses the append.
+   * @param body any bytes that a client has sent. They may be overwritten.
+   * @returns the body to store.
+   */
+  stampCommand?(body: Uint8Array, time: LeaderTime): Uint8Array;
+  /**
+   * For a program that leaves large values in the log. The node appends the bytes of these slices to the result, in
+   * order, before it sends it to a client. It stops at a slice that it cannot read or that exceeds 4 MiB per response,
+   * so the client must be able to read the remaining ones itself. It must not throw.
+   * @param result the outcome of a command, the answer to a query, or a query's refusal in JSON.
+   */
+  slicesOf?(result: Uint8Array): readonly EntrySlice[];
+  /**
+   * For a program that needs its log only from `neededFrom` on: an estimate of the size of its snapshot. Retention is
+   * then on by default, the log grows by four times this size between snapshots, and `trim` stops at `neededFrom`.
+   */
+  readonly stateBytes?: number;
   /**
    * Set by `Program`: the directory format that its current rules need. The leader switches the log to it once every
    * member supports it.
@@ -132,6 +221,11 @@ export interface DerivedFiles {
   flush(index: number, done: () => void): void;
   close(done: () => void): void;
 }
+
+/**
+ * Limits write amplification: between two copies of the state, the log must grow by this multiple of the state's size.
+ */
+export const stateSizeFactor = 4;
 
 export const snapshotChunkBytesMax: number = 256 * 1_024;
 

@@ -20,6 +20,8 @@ export type ClientRequest =
   | Tail
   | ReadIndex
   | Query
+  | WaitingQuery
+  | CancelQuery
   | Status
   | TransferLeadership
   | SetReadOnly
@@ -37,6 +39,7 @@ export type ClientResponse =
   | Entries
   | ReadIndexConfirmed
   | QueryAnswered
+  | QueryExpired
   | StatusReport
   | Transferred
   | ReadOnlySet
@@ -120,6 +123,20 @@ export interface ProgramQuery {
 /** A linearizable read of the program's state. Since version 6. */
 export interface Query extends ProgramQuery {
   readonly type: "query";
+  readonly requestId: number;
+}
+
+/** A query that the node holds while the program answers "not yet". Since release 0.6. */
+export interface WaitingQuery extends ProgramQuery {
+  readonly type: "waiting-query";
+  readonly requestId: number;
+  /** The node may end the wait earlier. */
+  readonly waitMicros: Micros;
+}
+
+/** Fails the waiting query with this request id, if it is still unanswered. It has no response of its own. */
+export interface CancelQuery {
+  readonly type: "cancel-query";
   readonly requestId: number;
 }
 
@@ -267,6 +284,14 @@ export interface QueryAnswered {
   readonly type: "query-answered";
   readonly requestId: number;
   /** Encoded like the outcome of a `Program`. */
+  readonly answer: Uint8Array;
+}
+
+/** The node has ended the wait of a query, and the program still answers "not yet". */
+export interface QueryExpired {
+  readonly type: "query-expired";
+  readonly requestId: number;
+  /** The program's answer for that case. */
   readonly answer: Uint8Array;
 }
 

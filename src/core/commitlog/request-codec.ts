@@ -3,7 +3,7 @@ import { type ByteReader, type ByteWriter, putU32 } from "../base/bytes.ts";
 import type { MembersChange } from "../raft/members.ts";
 import { queryBytesMax } from "./limits.ts";
 import { programNameBytesMax } from "./program-name.ts";
-import type { Append, ClientHello, ClientRequest, Get } from "./protocol.ts";
+import type { Append, ClientHello, ClientRequest, Get, ProgramQuery } from "./protocol.ts";
 import {
   addressBytesMax,
   groupOf,
@@ -39,6 +39,8 @@ export const requestTypes: { readonly [type in ClientRequest["type"]]: number } 
   "change-members": 13,
   "accept-loss": 14,
   query: 15,
+  "waiting-query": 16,
+  "cancel-query": 17,
 };
 const requestOf: readonly (ClientRequest["type"] | undefined)[] = inverse(requestTypes);
 
@@ -57,6 +59,9 @@ export function encodeRequest(w: ByteWriter, m: ClientRequest): void {
       return;
     case "query":
       w.ascii(m.program).bytes(m.input);
+      return;
+    case "waiting-query":
+      w.ascii(m.program).bytes(m.input).u64(m.waitMicros);
       return;
     case "tail":
       w.u64(m.from).u32(m.entriesMax).u32(m.bytesMax).u64(m.waitMicros).u8(readFlags(m));
@@ -81,6 +86,7 @@ export function encodeRequest(w: ByteWriter, m: ClientRequest): void {
     case "read-index":
     case "status":
     case "members":
+    case "cancel-query":
     case "ping":
       return;
     default:
@@ -122,7 +128,9 @@ function requestFields(r: ByteReader, type: ClientRequest["type"], requestId: nu
     case "get":
       return { type, requestId, index: r.u64(), ...decodeReadFlags(r) };
     case "query":
-      return { type, requestId, program: r.ascii(programNameBytesMax), input: r.bytes(queryBytesMax) };
+      return { type, requestId, ...decodeQuery(r) };
+    case "waiting-query":
+      return { type, requestId, ...decodeQuery(r), waitMicros: r.u64() };
     case "tail":
       return {
         type,
@@ -147,11 +155,16 @@ function requestFields(r: ByteReader, type: ClientRequest["type"], requestId: nu
     case "read-index":
     case "status":
     case "members":
+    case "cancel-query":
     case "ping":
       return { type, requestId };
     default:
       return unreachable(type);
   }
+}
+
+function decodeQuery(r: ByteReader): ProgramQuery {
+  return { program: r.ascii(programNameBytesMax), input: r.bytes(queryBytesMax) };
 }
 
 type ReadFlags = Pick<Get, "linearizable" | "outcomes">;

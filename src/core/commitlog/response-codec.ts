@@ -58,6 +58,7 @@ const responseTypes: { readonly [type in FrameType]: number } = {
   "query-answered": 141,
   "entry-with-refusal": 142,
   "entries-with-refusals": 143,
+  "query-expired": 144,
   fault: 255,
 };
 const responseOf: readonly (FrameType | undefined)[] = inverse(responseTypes);
@@ -82,6 +83,7 @@ export function encodeResponse(w: ByteWriter, m: ClientResponse): void {
       for (const entry of m.entries) encodeEntry(w, entry);
       return;
     case "query-answered":
+    case "query-expired":
       w.bytes(m.answer);
       return;
     case "read-index-confirmed":
@@ -186,6 +188,7 @@ function responseFields(r: ByteReader, type: FrameType, requestId: number): Clie
     case "entry-with-refusal":
       return { type: "entry", requestId, entry: entryWithRefusal(r) };
     case "query-answered":
+    case "query-expired":
       return { type, requestId, answer: view(r) };
     case "entries":
       return decodeEntries(r, requestId, logEntry);

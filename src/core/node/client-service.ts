@@ -8,6 +8,7 @@ import { type Micros, millisecond, second } from "../base/units.ts";
 import type { AppendOrigin } from "../commitlog/admission.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import {
+  type CancelQuery,
   type ClientHello,
   type ClientRequest,
   type ClientResponse,
@@ -20,6 +21,7 @@ import {
   runsOf,
   type ServerHello,
   type Tail,
+  type WaitingQuery,
   wrongCluster,
 } from "../commitlog/protocol.ts";
 import { decodeRequest } from "../commitlog/request-codec.ts";
@@ -31,6 +33,7 @@ import { contain } from "../wire/containment.ts";
 import type { NodeConfig } from "./config.ts";
 import type { Group } from "./group.ts";
 import type { NodePorts } from "./ports.ts";
+import type { QueryResult } from "./program-reads.ts";
 import type { Appended } from "./proposals.ts";
 import { loadsWithin, queryCost, type ReadBudget, ReadThrottle } from "./read-throttle.ts";
 import type { ReadEntry, TailRequest, TailResponse } from "./reads.ts";
@@ -38,12 +41,16 @@ import type { ReadEntry, TailRequest, TailResponse } from "./reads.ts";
 /** Creates a callback that responds with the result of `make`, or with the fault. */
 type Reply = <T>(make: (value: T) => ClientResponse) => Done<T>;
 
+/** The requests that get a response after the handshake. */
+type Call = Exclude<ClientRequest, ClientHello | CancelQuery>;
+
 /** Requests that append or delete entries. */
 const writes: ReadonlySet<ClientRequest["type"]> = new Set(["append", "open-session", "trim"] as const);
 
-/** A client is looking for the leader or for the log's bounds, or asks whether the log runs a program. */
+/** A client is looking for the leader or the log's bounds, asks whether the log runs a program, or has given up. */
 const routineFaults: ReadonlySet<FaultCode> = new Set([
   "not-leader",
+  "cancelled",
   "index-out-of-range",
   "index-below-start",
   "bad-configuration",
@@ -86,6 +93,8 @@ export class ClientConnection implements ConnectionEvents {
   private outstanding = 0;
   /** The appends among the outstanding requests. */
   private appends = 0;
+  /** Cancels each waiting query that is outstanding, by its request id. */
+  private readonly waitingQueries = new Map<number, () => void>();
   private readonly isGone = (): boolean => !this.open;
   /** Responses that did not fit into the connection's send buffer, in order. */
   private readonly unsent: Uint8Array[] = [];
@@ -123,6 +132,7 @@ export class ClientConnection implements ConnectionEvents {
     this.open = false;
     this.helloTimer.cancel();
     this.throttle.clear();
+    for (const cancel of [...this.waitingQueries.values()]) cancel();
     this.onClosed();
   }
 
@@ -184,6 +194,7 @@ export class ClientConnection implements ConnectionEvents {
       );
       return this.end();
     }
+    if (request.type === "cancel-query") return this.waitingQueries.get(request.requestId)?.();
     const { cluster } = this.group;
     if (isOtherCluster(this.cluster, cluster)) {
       // The node had no cluster at the handshake, and has since joined a different one.
@@ -261,7 +272,7 @@ export class ClientConnection implements ConnectionEvents {
   }
 
   /** Responds exactly once, even if the request's handler throws, now or in a later turn. */
-  private serve(group: Group, request: Exclude<ClientRequest, ClientHello>): void {
+  private serve(group: Group, request: Call): void {
     const { requestId } = request;
     let hasResponded = false;
     const finish = (response: ClientResponse): void => {
@@ -292,7 +303,7 @@ export class ClientConnection implements ConnectionEvents {
     return [...group.nodes, ...observers].some(({ node }) => node === this.name);
   }
 
-  private dispatch(group: Group, request: Exclude<ClientRequest, ClientHello>, reply: Reply): void {
+  private dispatch(group: Group, request: Call, reply: Reply): void {
     const { requestId } = request;
     switch (request.type) {
       case "append":
@@ -317,11 +328,14 @@ export class ClientConnection implements ConnectionEvents {
         );
       }
       case "query":
-        return group.query(
+        return void group.query(
           request,
-          reply((answer) => ({ type: "query-answered", requestId, answer })),
+          0,
+          reply(({ answer }) => ({ type: "query-answered", requestId, answer })),
           this.throttle,
         );
+      case "waiting-query":
+        return this.waitingQuery(group, request, reply);
       case "read-index":
         return group.readIndex(reply((index) => ({ type: "read-index-confirmed", requestId, index })));
       case "status":
@@ -351,13 +365,38 @@ export class ClientConnection implements ConnectionEvents {
     }
   }
 
+  private waitingQuery(group: Group, request: WaitingQuery, reply: Reply): void {
+    const { requestId } = request;
+    const respond = reply<QueryResult>(({ answer, isExpired }) => ({
+      type: isExpired ? "query-expired" : "query-answered",
+      requestId,
+      answer,
+    }));
+    let isAnswered = false;
+    const done: Done<QueryResult> = (error, result) => {
+      isAnswered = true;
+      this.waitingQueries.delete(requestId);
+      respond(error, result);
+    };
+    const cancel = group.query(request, request.waitMicros, done, this.throttle);
+    if (!isAnswered) this.waitingQueries.set(requestId, cancel);
+  }
+
   private append(group: Group, request: Extract<ClientRequest, { type: "append" }>, reply: Reply): void {
     const { requestId } = request;
-    const respond = reply<Appended>(({ indexes, outcomes }) => {
-      const runs = runsOf(indexes, (index) => group.termAt(index));
+    const respond = reply<ClientResponse>((response) => response);
+    const onAppended = (appended: Appended): void => {
+      // The log's start may move while slices are read.
+      const runs = runsOf(appended.indexes, (index) => group.termAt(index));
       const type = "appended";
-      return outcomes === undefined ? { type, requestId, runs } : { type, requestId, runs, outcomes };
-    });
+      group.withSlices(appended, this.throttle, (outcomes) => {
+        if (outcomes !== appended.outcomes) this.readBudget.spend(bytesOf(outcomes));
+        respond(
+          undefined,
+          outcomes === undefined ? { type, requestId, runs } : { type, requestId, runs, outcomes },
+        );
+      });
+    };
     const origin: AppendOrigin = {
       // A member's forwarded entries must stay in order with those that it has appended directly, as the leader.
       source: group.groupConfig.isForwardedEntry === undefined ? this : this.name,
@@ -368,7 +407,12 @@ export class ClientConnection implements ConnectionEvents {
     };
     const done: Done<Appended> = (error, appended) => {
       this.appends -= 1;
-      respond(error, appended);
+      if (error !== undefined) return respond(error, undefined as never);
+      contain(
+        this,
+        () => onAppended(appended),
+        () => respond(undefined, faultOf(requestId, internalError())),
+      );
     };
     this.appends += 1;
     group.append(request, done, origin);
@@ -391,7 +435,8 @@ export class ClientConnection implements ConnectionEvents {
     encodeResponse(this.writer, response);
     const frame = this.writer.finish();
     if (response.type === "entry" || response.type === "entries") this.readBudget.spend(frame.length);
-    if (response.type === "query-answered") this.readBudget.spend(queryCost(response.answer));
+    if (response.type === "query-answered" || response.type === "query-expired")
+      this.readBudget.spend(queryCost(response.answer));
     if (this.unsent.length === 0 && this.connection.send(frame)) return;
     this.unsent.push(frame);
     this.unsentBytes += this.countedBytes(frame);
@@ -442,6 +487,10 @@ export class ClientConnection implements ConnectionEvents {
     if (this.closing) this.end();
     else this.throttle.pump();
   }
+}
+
+function bytesOf(outcomes: Appended["outcomes"] = []): number {
+  return outcomes.reduce((bytes, outcome) => bytes + (outcome?.length ?? 0), 0);
 }
 
 function trimmedResponse(requestId: number): (first: number) => ClientResponse {

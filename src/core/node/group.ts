@@ -6,6 +6,7 @@ import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
+import type { ProgramLog } from "../commitlog/application.ts";
 import { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
@@ -32,6 +33,7 @@ import type { LinkGroup, PeerLinks } from "./peers/links.ts";
 import type { GroupFrameType, Hello, Refusal } from "./peers/peer-frame.ts";
 import { PeerMessages } from "./peers/peer-messages.ts";
 import type { NodePorts } from "./ports.ts";
+import type { QueryResult } from "./program-reads.ts";
 import type { Appended } from "./proposals.ts";
 import type { ReadGate } from "./read-throttle.ts";
 import type { Bodies, ReadEntry, TailRequest, TailResponse } from "./reads.ts";
@@ -121,6 +123,7 @@ export class Group implements LinkGroup {
       snapshotMarker: (at: number): void => replica?.compactor.onSnapshotMarker(at),
     };
     const commitLog = new CommitLog(this.commitLogLimits, events, this.groupConfig.application);
+    this.groupConfig.application?.attachLog?.(this.makeProgramLog(commitLog));
     const replayed = new Replayed(commitLog, trace.gapless === true);
     const derived = this.groupConfig.application?.derived;
     const place = { disk: this.ports.disk, directory: derivedDirectoryOf(this.groupConfig) };
@@ -255,6 +258,20 @@ export class Group implements LinkGroup {
     else replica.runner.transfer(transferee, close);
   }
 
+  private makeProgramLog(commitLog: CommitLog): ProgramLog {
+    const { clock, freeBytes } = this.ports;
+    return {
+      clock,
+      segmentBytes: this.config.limits.segmentBytes,
+      freeBytes: () => (this.isDiskFull ? 0 : (freeBytes?.() ?? Number.POSITIVE_INFINITY)),
+      firstIndex: () => commitLog.start.index + 1,
+      readMany: (indexes, bytesMax, done) => this.readMany(indexes, bytesMax, done),
+      append: (body, done) =>
+        this.append({ session: 0, firstSequence: 0, bodies: [body] }, (error) => done(error)),
+      wake: (key, count) => this.replica?.programReads.waiting.wake(key, count),
+    };
+  }
+
   private makeHealth(): Health {
     const { addresses } = this;
     return new Health({
@@ -342,8 +359,16 @@ export class Group implements LinkGroup {
     if (this.serving(done)) this.live.reads.get(index, linearizable, done, gate);
   }
 
-  query(query: ProgramQuery, done: Done<Uint8Array>, gate: ReadGate): void {
-    if (this.serving(done)) this.live.programReads.query(query, done, gate);
+  /** See `ProgramReads.query`. @param wait for how long, at most, while the program answers "not yet". */
+  query(query: ProgramQuery, wait: Micros, done: Done<QueryResult>, gate: ReadGate): () => void {
+    if (!this.serving(done)) return () => undefined;
+    return this.live.programReads.query(query, Math.min(wait, this.config.limits.tailWaitMax), done, gate);
+  }
+
+  /** See `ProgramReads.withSlices`. */
+  withSlices(appended: Appended, gate: ReadGate, done: (outcomes: Appended["outcomes"]) => void): void {
+    if (appended.outcomes === undefined) done(undefined);
+    else this.live.programReads.withSlices(appended.outcomes, gate, done);
   }
 
   /** Wraps the callback of a `get` or a `tail`, so that each entry reports whether the program refused it. */

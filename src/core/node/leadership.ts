@@ -4,7 +4,7 @@ import type { Entry, EntryContent } from "../base/entry.ts";
 import { type FaultCode, LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import type { AppendOrigin } from "../commitlog/admission.ts";
-import { Admission, type AppendBatch } from "../commitlog/admission.ts";
+import { Admission, type AppendBatch, type Stamp } from "../commitlog/admission.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import { changeContent } from "../commitlog/group-entry.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
@@ -24,6 +24,7 @@ export interface LeadershipOptions {
   readonly commitLimits: CommitLogLimits;
   readonly proposalLimits: ProposalLimits;
   readonly view: RaftView;
+  readonly stamp: Stamp | undefined;
   /** Whether every member supports a format version. */
   allSupport(version: number): boolean;
   /** Whether this disk has space for so many bytes of client records. */
@@ -133,11 +134,13 @@ export class Leadership implements Proposer {
     if (this.gate !== undefined || view.role !== "leader") return;
     if (view.termStart < 0 || this.appliedIndex < view.termStart) return;
     assert(view.lastIndex === this.appliedIndex, "a leader appends nothing before its no-op is applied");
-    const { commitLog, commitLimits, group, ports } = this.options;
-    this.gate = new Admission(commitLog.sessions, this.appliedIndex, commitLimits, {
+    const { commitLog, commitLimits, group, ports, stamp } = this.options;
+    const secrets = {
       key: this.appliedKey(),
-      newSecret: (index) => secretBytes(ports.random, `session-key(${group},${index})`, sessionSecretBytes),
-    });
+      newSecret: (index: number) =>
+        secretBytes(ports.random, `session-key(${group},${index})`, sessionSecretBytes),
+    };
+    this.gate = new Admission(commitLog.sessions, this.appliedIndex, commitLimits, secrets, stamp);
     this.flushSoon();
   }
 

@@ -10,6 +10,8 @@ export interface NodePorts extends TaskPorts {
   readonly network: Network;
   readonly random: Random;
   readonly trace: Trace;
+  /** The free space of the disk, as recently measured. It is cheap enough to be called for every append. */
+  readonly freeBytes?: () => number;
   /** Receives an exception that failed one request of a client. Without it the exception is thrown again. */
   readonly contained?: (error: unknown, where: string) => void;
 }

@@ -1,43 +1,145 @@
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
+import { type Micros, millisecond } from "../base/units.ts";
 import type { Application } from "../commitlog/application.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import { describeProgram, nameOf } from "../commitlog/program-name.ts";
 import type { ProgramQuery } from "../commitlog/protocol.ts";
-import { answerQuery } from "../program/answer-query.ts";
+import type { Clock } from "../io/clock.ts";
+import { answerQuery, type EncodedAnswer } from "../program/answer-query.ts";
 import type { ReadGate } from "./read-throttle.ts";
-import type { ReadEntry, Reads } from "./reads.ts";
+import type { ReadEntry, Reads, Staleness } from "./reads.ts";
+import type { SlicedResult, SliceReader } from "./slice-reader.ts";
+import { WaitingQueries, type WaitingQuery } from "./waiting-queries.ts";
 
 export interface ProgramReadsOptions {
   readonly application: Application | undefined;
   readonly commitLog: CommitLog;
   readonly reads: Pick<Reads, "readIndex">;
+  readonly slices: SliceReader;
+  readonly clock: Clock;
+  /** The limit on waiting queries. */
+  readonly waitingMax: number;
+  /** See `ReadSource.staleness`. */
+  staleness(): Staleness | undefined;
   /** See `ProgramCheck.difference`. */
   difference(): string | undefined;
 }
 
-/** Serves the reads that depend on a log's program: queries, and which commands it has refused. */
+export interface QueryResult {
+  readonly answer: Uint8Array;
+  /** Whether the program still answers "not yet". */
+  readonly isExpired: boolean;
+}
+
+type Results = readonly (Uint8Array | undefined)[];
+
+/** Serves the reads that depend on a log's program: queries, slices, and which commands it has refused. */
 export class ProgramReads {
+  readonly waiting: WaitingQueries;
+  private isStopped = false;
   private readonly options: ProgramReadsOptions;
 
   constructor(options: ProgramReadsOptions) {
     this.options = options;
+    this.waiting = new WaitingQueries(options.clock);
   }
 
-  /** Dissertation §6.4: the state is read once it includes the read index. */
-  query(query: ProgramQuery, done: Done<Uint8Array>, gate: ReadGate): void {
-    this.options.reads.readIndex((error) => {
-      if (error !== undefined) return done(error, undefined as never);
-      gate.admit((loaded) => {
-        const answer = this.answer(query);
-        if (answer instanceof LogError) done(answer, undefined as never);
-        else done(undefined, answer);
+  /**
+   * Dissertation §6.4: the state is read once it includes the read index. It includes it from then on, so a query that
+   * waits needs no other.
+   * @returns a function that fails the query with `cancelled`, unless it has been answered.
+   */
+  query(query: ProgramQuery, wait: Micros, done: Done<QueryResult>, gate: ReadGate): () => void {
+    const { clock, reads, staleness } = this.options;
+    const deadline = clock.monotonic() + wait;
+    let isDone = false;
+    let latest: Uint8Array;
+    const finish: Done<QueryResult> = (error, result) => {
+      if (isDone) return;
+      isDone = true;
+      done(error, result);
+    };
+    const fail = (error: Error): void => finish(error, undefined as never);
+    const respond = (isExpired: boolean, loaded: () => void): void =>
+      this.attachSlices([latest], ([answer = latest]) => {
+        finish(undefined, { answer, isExpired });
         loaded();
       });
-    });
+    const run = (loaded: () => void): void => {
+      if (isDone) return loaded();
+      const result = this.answer(query);
+      if (result instanceof LogError) fail(result);
+      else {
+        latest = result.answer;
+        const { key } = result;
+        if (key === undefined || clock.monotonic() >= deadline) return respond(key !== undefined, loaded);
+        const refusal = this.whyCannotWait();
+        if (refusal === undefined) this.waiting.park(waiter, key, deadline);
+        else fail(refusal);
+      }
+      loaded();
+    };
+    const waiter: WaitingQuery = {
+      retry: () => gate.admit(run),
+      expire: () => {
+        const stale = staleness();
+        if (stale === undefined) gate.admit((loaded) => respond(true, loaded));
+        else fail(cannotWait(stale));
+      },
+      fail,
+    };
+    reads.readIndex((error) => (error === undefined ? gate.admit(run) : fail(error)));
+    return () => {
+      this.waiting.remove(waiter);
+      fail(new LogError("cancelled", "the caller cancelled the query"));
+    };
   }
 
-  private answer({ program, input }: ProgramQuery): Uint8Array | LogError {
+  private whyCannotWait(): LogError | undefined {
+    if (this.isStopped) return new LogError("stopping", "the node is stopping");
+    const stale = this.options.staleness();
+    if (stale !== undefined) return cannotWait(stale);
+    const { size } = this.waiting;
+    if (size < this.options.waitingMax) return undefined;
+    return new LogError("pending-full", `${size} queries are already waiting`);
+  }
+
+  /** Appends their slices to the outcomes of one response. Those without any do not wait for the gate. */
+  withSlices(outcomes: Results, gate: ReadGate, done: (outcomes: Results) => void): void {
+    const sliced = this.sliced(outcomes);
+    if (sliced === undefined) return done(outcomes);
+    gate.admit((loaded) =>
+      this.options.slices.attach(sliced, (attached) => {
+        done(attached);
+        loaded();
+      }),
+    );
+  }
+
+  private attachSlices(results: Results, done: (results: Results) => void): void {
+    const sliced = this.sliced(results);
+    if (sliced === undefined) done(results);
+    else this.options.slices.attach(sliced, done);
+  }
+
+  /** Undefined if no result has a slice. */
+  private sliced(results: Results): SlicedResult[] | undefined {
+    const { application } = this.options;
+    if (application?.slicesOf === undefined) return undefined;
+    const sliced = results.map((result) => ({
+      result,
+      slices: (result && application.slicesOf?.(result)) ?? [],
+    }));
+    return sliced.some(({ slices }) => slices.length > 0) ? sliced : undefined;
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.waiting.failAll("stopping", "the node is stopping");
+  }
+
+  private answer({ program, input }: ProgramQuery): EncodedAnswer | LogError {
     const { application, commitLog } = this.options;
     const own = nameOf(application);
     if (commitLog.hasProgramFailed) return new LogError("unavailable", "this node's program has failed");
@@ -50,7 +152,12 @@ export class ProgramReads {
         "unavailable",
         `the log has not recorded ${describeProgram(own)} yet: every member must be up and run it`,
       );
-    return answerQuery(input, (query) => application.answerQuery?.(query));
+    const context = { wallMs: Math.floor(this.options.clock.wall() / millisecond) };
+    return answerQuery(
+      input,
+      (query) => application.answerQuery?.(query, context),
+      application.slicesOf !== undefined,
+    );
   }
 
   /** The entries, each with whether it was refused. */
@@ -80,4 +187,9 @@ export class ProgramReads {
     const text = `this node runs ${describeProgram(nameOf(application))}, ${why}`;
     return new LogError("bad-configuration", text, { retry: difference() === undefined ? "never" : "later" });
   }
+}
+
+/** Another node may already have the change for which the query would wait. */
+function cannotWait({ why }: Staleness): LogError {
+  return new LogError("unavailable", `a query cannot wait at this node: ${why}`);
 }

@@ -2,6 +2,8 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import { bodyOf, type LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
+import { millisecond } from "../base/units.ts";
+import type { Stamp } from "../commitlog/admission.ts";
 import type { Restorer } from "../commitlog/application.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import { type CommitLogLimits, commandsMax } from "../commitlog/limits.ts";
@@ -31,8 +33,10 @@ import { Reads, type Staleness } from "./reads.ts";
 import { RetryingDisk } from "./repair/retrying-disk.ts";
 import { Scrubber } from "./repair/scrubber.ts";
 import type { Replayed } from "./replayed.ts";
+import { SliceReader } from "./slice-reader.ts";
 import { Checkpoints } from "./snapshot/checkpoints.ts";
 import { LogCompactor } from "./snapshot/log-compactor.ts";
+import { retentionFor } from "./snapshot/retention.ts";
 import { SnapshotTransfer } from "./snapshot/snapshot-transfer.ts";
 
 /** The applier's name as a log reader. Reads for a peer use the peer's name. */
@@ -92,12 +96,7 @@ export class Replica {
     this.leadership = this.makeLeadership();
     this.reads = this.makeReads();
     this.programCheck = this.makeProgramCheck();
-    this.programReads = new ProgramReads({
-      application: options.groupConfig.application,
-      commitLog: this.commitLog,
-      reads: this.reads,
-      difference: () => this.programCheck.difference,
-    });
+    this.programReads = this.makeProgramReads();
     this.ages = this.makeAges();
     this.compactor = this.makeCompactor();
     this.checkpoints = this.makeCheckpoints();
@@ -147,6 +146,7 @@ export class Replica {
         roleChanged: () => {
           this.leadership.roleChanged();
           this.membershipChanger.wake();
+          this.programReads.waiting.failAll("unavailable", "the leader has changed during the query's wait");
           ports.clock.soon(() => this.options.groupConfig.application?.roleChanged?.());
         },
         membersChanged: () => this.membersChanged(),
@@ -240,6 +240,7 @@ export class Replica {
       commitLimits: commitLogLimits,
       proposalLimits: config.limits,
       view: opened.raft.view,
+      stamp: this.makeStamp(),
       allSupport: (version) => this.identities.allSupport(version),
       admitsAppend: (bytes) => this.diskSpace.admitsAppend(bytes),
       propose: (request, contents) => {
@@ -251,6 +252,36 @@ export class Replica {
         opened.store.endBatch();
       },
       termAt: (index) => opened.raft.termAt(index),
+    });
+  }
+
+  private makeStamp(): Stamp | undefined {
+    const { groupConfig, ports } = this.options;
+    const stampCommand = groupConfig.application?.stampCommand?.bind(groupConfig.application);
+    if (stampCommand === undefined) return undefined;
+    return (body) =>
+      stampCommand(body, {
+        wallMs: Math.floor(ports.clock.wall() / millisecond),
+        monotonicMs: Math.floor(this.now / millisecond),
+      });
+  }
+
+  private makeProgramReads(): ProgramReads {
+    const { config, groupConfig, ports } = this.options;
+    const { commitLog, opened, reads } = this;
+    const fromWindow = (index: number): Uint8Array | undefined => {
+      const entry = index <= commitLog.appliedIndex ? opened.raft.entriesFrom(index, 1)?.[0] : undefined;
+      return entry?.kind === "data" ? bodyOf(entry) : undefined;
+    };
+    return new ProgramReads({
+      application: groupConfig.application,
+      commitLog,
+      reads,
+      slices: new SliceReader({ reads, fromWindow, cacheBytesMax: config.limits.windowBytesMax / 2 }),
+      clock: ports.clock,
+      waitingMax: config.limits.tailsMax,
+      staleness: () => this.staleness(),
+      difference: () => this.programCheck.difference,
     });
   }
 
@@ -295,12 +326,13 @@ export class Replica {
   }
 
   private makeCompactor(): LogCompactor {
-    const { groupConfig, ports } = this.options;
+    const { config, groupConfig, ports } = this.options;
     const { application } = groupConfig;
     const { leadership, identities, opened } = this;
     return new LogCompactor({
       clock: ports.clock,
-      retention: groupConfig.keeping,
+      retention: retentionFor(application, groupConfig.keeping, config.limits.segmentBytes),
+      stateBytes: () => application?.stateBytes,
       ageOf: (index) => this.ages.ageOf(index),
       neededFrom: (starts, outlook) =>
         application?.needsWholeLog === true
@@ -462,6 +494,7 @@ export class Replica {
     this.ignoreCorruptionUpTo(end);
     this.compactor.applied();
     this.reads.applied(this.commitLog.appliedIndex);
+    this.programReads.waiting.wakeAll();
     this.applier.retry();
   }
 
@@ -519,7 +552,9 @@ export class Replica {
     const firstCorrupt = this.opened.store.corruptIndexes()[0];
     const intactTo = firstCorrupt === undefined ? Number.POSITIVE_INFINITY : firstCorrupt.first - 1;
     this.runner.step({ type: "participation", now: this.now, participation, intactTo });
-    if (this.options.health.state === "failed") this.reads.nodeFailed();
+    if (this.options.health.state !== "failed") return;
+    this.reads.nodeFailed();
+    this.programReads.waiting.failAll("unavailable", "this node has failed");
   }
 
   /** A wiped node still receives new entries. A corrupt one may be unable to apply them. */
@@ -559,6 +594,7 @@ export class Replica {
     this.applier.stop();
     this.leadership.stop();
     this.reads.stop();
+    this.programReads.stop();
     this.programCheck.stop();
     this.membershipChanger.stop();
     this.runner.stop();

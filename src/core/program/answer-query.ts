@@ -1,4 +1,5 @@
 import { LogError } from "../base/errors.ts";
+import { NotYet } from "../commitlog/application.ts";
 import { answerBytesMax } from "../commitlog/limits.ts";
 import { whyNotStorable } from "./json-limits.ts";
 import { encodeOutcome, Refusal } from "./json-outcome.ts";
@@ -6,8 +7,19 @@ import { NotJson, refuseOpaque } from "./json-value.ts";
 
 const decoder = new TextDecoder();
 
-/** Passes a client's JSON to a program. @returns the answer or the refusal, encoded like an outcome. */
-export function answerQuery(input: Uint8Array, answer: (query: unknown) => unknown): Uint8Array | LogError {
+export interface EncodedAnswer {
+  /** The answer or the refusal, encoded like an outcome. */
+  readonly answer: Uint8Array;
+  /** Set if the program has answered `notYet`. */
+  readonly key: string | undefined;
+}
+
+/** Passes a client's JSON to a program. @param isRaw the program answers with bytes. */
+export function answerQuery(
+  input: Uint8Array,
+  answer: (query: unknown) => unknown,
+  isRaw = false,
+): EncodedAnswer | LogError {
   const why = whyNotStorable(input);
   if (why !== undefined) return new LogError("malformed-frame", `a query is invalid: ${why}`);
   let query: unknown;
@@ -17,14 +29,16 @@ export function answerQuery(input: Uint8Array, answer: (query: unknown) => unkno
     return new LogError("malformed-frame", "a query must be JSON", { cause });
   }
   let encoded: Uint8Array;
+  let key: string | undefined;
   try {
-    const ok = answer(query);
+    let ok = answer(query);
+    if (ok instanceof NotYet) [key, ok] = [ok.key, ok.answerAtTimeout];
     if (ok instanceof Promise) {
       // An unhandled rejection would end the process.
       ok.catch(() => undefined);
       throw new TypeError("answerQuery must not be async");
     }
-    encoded = encodeOutcome({ ok }, refuseOpaque);
+    encoded = isRaw && ok instanceof Uint8Array ? ok : encodeOutcome({ ok }, refuseOpaque);
   } catch (cause) {
     // A query changes nothing, so the node continues.
     if (!(cause instanceof Refusal)) {
@@ -33,7 +47,7 @@ export function answerQuery(input: Uint8Array, answer: (query: unknown) => unkno
     }
     encoded = encodeOutcome({ refused: cause.message });
   }
-  if (encoded.length <= answerBytesMax) return encoded;
+  if (encoded.length <= answerBytesMax) return { answer: encoded, key };
   return new LogError(
     "entry-too-large",
     `the answer has ${encoded.length} bytes; allowed: ${answerBytesMax}`,

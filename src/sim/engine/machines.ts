@@ -138,6 +138,7 @@ export class Machines {
     const instance = slot.program.boot(slot, {
       clock,
       disk: new SimDisk(slot.disk),
+      freeBytes: () => slot.disk.freeBytes,
       network: this.world.networkPort(process),
       wire: this.world.wirePort(process),
       process,

@@ -75,7 +75,14 @@ function groupRunning(names: (string | undefined)[], keeping?) {
     reason: (at: number) => running[at].group.status().reason,
     reports: () => running.map(({ tasks }) => tasks.failing[0]?.message),
     query: (at: number, input: unknown, program = "") =>
-      call(at, (one, done) => one.query({ program, input: bytes(input) }, done, openGate)),
+      call(at, (one, done) =>
+        one.query(
+          { program, input: bytes(input) },
+          0,
+          (error, result) => done(error, result?.answer),
+          openGate,
+        ),
+      ),
     append: (step: number) =>
       call(
         running.findIndex((one) => one.group.status().role === "leader"),

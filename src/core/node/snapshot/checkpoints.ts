@@ -1,5 +1,6 @@
 import { LogError } from "../../base/errors.ts";
 import { type Call, runTask } from "../../base/task.ts";
+import { stateSizeFactor } from "../../commitlog/application.ts";
 import type { CommitLog } from "../../commitlog/commit-log.ts";
 import type { Clock } from "../../io/clock.ts";
 import { manifestOf } from "../../storage/format/manifest.ts";
@@ -15,12 +16,6 @@ export interface CheckpointOptions {
   isSnapshotInProgress(): boolean;
   failed(error: Error): void;
 }
-
-/**
- * Limits write amplification: between two checkpoints, the log must grow by this multiple of the state's
- * size.
- */
-const stateSizeFactor = 4;
 
 /**
  * Writes checkpoints periodically, so that the next start reads only the tail of the log. Unlike snapshots,

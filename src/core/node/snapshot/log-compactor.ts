@@ -3,7 +3,7 @@ import { type FaultCode, LogError } from "../../base/errors.ts";
 import { formatUnconfirmed } from "../../base/releases.ts";
 import { type Done, runTask, type Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
-import type { RetentionOutlook } from "../../commitlog/application.ts";
+import { type RetentionOutlook, stateSizeFactor } from "../../commitlog/application.ts";
 import type { CommitLog } from "../../commitlog/commit-log.ts";
 import { changeContent, type GroupChange } from "../../commitlog/group-entry.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
@@ -24,6 +24,8 @@ export interface LogCompactorOptions {
   readonly store: LogStore;
   /** See `Application.neededFrom`. */
   neededFrom(starts: readonly number[], outlook: RetentionOutlook): number;
+  /** See `Application.stateBytes`. */
+  stateBytes(): number | undefined;
   /** Whether this node leads, and has applied the whole log. */
   isReadyLeader(): boolean;
   /** Appends a configuration entry. Calls `done` once it is applied. */
@@ -151,6 +153,7 @@ export class LogCompactor {
     const last = latest !== undefined && latest.index > this.requested.index ? latest : this.requested;
     const hasNewData = commitLog.lastDataIndex > (latest?.index ?? -1);
     if (this.writing || !this.policy.isSnapshotDue(last, now, hasNewData)) return;
+    if (now.pos - last.pos < stateSizeFactor * (this.options.stateBytes() ?? 0)) return;
     this.requested = now;
     this.propose({ kind: "point", at: clock.wall() });
   }
@@ -197,8 +200,15 @@ export class LogCompactor {
     });
   }
 
+  /** The index before which an operator may delete entries. */
+  private get trimLimit(): number {
+    const { stateBytes, neededFrom } = this.options;
+    if (stateBytes() === undefined) return Number.POSITIVE_INFINITY;
+    return neededFrom([], { bytes: [], ...this.policy.forecast([], emptyLogEnd) });
+  }
+
   /** @returns the log's first index. */
-  private *runTrim(before: number): Task<number> {
+  private *runTrim(requested: number): Task<number> {
     const { clock, commitLog, store } = this.options;
     let stage: TrimStage = "started";
     // Another leader may still commit the new start.
@@ -210,6 +220,7 @@ export class LogCompactor {
       if (this.stopped) throw errorOf("stopping", "the node is stopping");
       if (!this.options.isReadyLeader()) throw errorOf("not-leader", "only the leader moves the log's start");
       const { start, format } = commitLog;
+      const before = Math.min(requested, this.trimLimit);
       if (format < trimmedFormatVersion && !this.options.allSupport(trimmedFormatVersion))
         throw errorOf("unavailable", formatUnconfirmed);
       const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;

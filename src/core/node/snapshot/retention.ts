@@ -1,7 +1,7 @@
 import type { LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import { type Micros, mebibyte, second } from "../../base/units.ts";
-import type { RetentionOutlook } from "../../commitlog/application.ts";
+import type { Application, RetentionOutlook } from "../../commitlog/application.ts";
 
 /**
  * Retention settings of a group's log. The oldest entries are deleted once they are older than `ageMax`, or
@@ -23,6 +23,16 @@ const defaultInterval: Micros = 10 * second;
 const snapshotsPerWindow = 8;
 /** Entries expire soon once they have reached this share of a limit. */
 const soonShare = 3 / 4;
+
+/** Unless a limit is configured, the log of a program with `stateBytes` is cut back to what the program needs. */
+export function retentionFor(
+  application: Application | undefined,
+  configured: Retention | undefined,
+  segmentBytes: number,
+): Retention | undefined {
+  if (application?.stateBytes === undefined || configured?.ageMax !== undefined) return configured;
+  return { bytesMax: segmentBytes, snapshotBytes: segmentBytes, ...configured };
+}
 
 /** The leader's retention decisions. */
 export class RetentionPolicy {

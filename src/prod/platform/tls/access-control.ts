@@ -87,6 +87,8 @@ const actionOfRequest: { readonly [type in ClientRequest["type"]]: Action } = {
   get: "read",
   tail: "read",
   query: "read",
+  "waiting-query": "read",
+  "cancel-query": "read",
   "read-index": "read",
   status: "read",
   ping: "read",

@@ -17,6 +17,7 @@ import { unknownOutcome } from "../../../core/commitlog/outcomes.ts";
 import { withoutRefused } from "../../../core/commitlog/protocol.ts";
 import type { Group } from "../../../core/node/group.ts";
 import type { Node } from "../../../core/node/node.ts";
+import type { QueryResult } from "../../../core/node/program-reads.ts";
 import { queryCost } from "../../../core/node/read-throttle.ts";
 import type { ReadEntry, TailResponse } from "../../../core/node/reads.ts";
 import type { Turns } from "../../platform/process/turn.ts";
@@ -176,8 +177,9 @@ export class LogService {
           "entry-too-large",
           `the query has ${input.length} bytes; allowed: ${queryBytesMax}`,
         );
-      const onAnswer = mapResult(done, (answer: Uint8Array) => ({ answer }));
-      group.query({ program: "", input }, connection.read(onAnswer, queryCost), connection.gate);
+      const onAnswer = mapResult(done, ({ answer }: QueryResult) => ({ answer }));
+      const costOf = ({ answer }: QueryResult): number => queryCost(answer);
+      group.query({ program: "", input }, 0, connection.read(onAnswer, costOf), connection.gate);
     }),
     OpenSession: this.unary<GroupRequest>((group, _request, done) => {
       group.openSession(mapResult(done, (session) => ({ session })));

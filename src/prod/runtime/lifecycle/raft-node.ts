@@ -26,6 +26,7 @@ import { diskReport } from "../status/own-report.ts";
 import { raftReport } from "../status/raft-report.ts";
 import type { MembershipDifference, NotReadyReason, ServiceFacts } from "../status/report.ts";
 import { answerBackup } from "./backup-question.ts";
+import { freeSpaceGauge } from "./free-space.ts";
 import { Monitor, type MonitorOptions, noDescriptors } from "./monitor.ts";
 import { type NetworkOptions, TcpNetwork } from "./network.ts";
 import { fallbacksOf, nodesOf, PeerReachability } from "./peer-reachability.ts";
@@ -138,6 +139,7 @@ export class RaftNode {
       random,
       trace,
       contained,
+      freeBytes: freeSpaceGauge(this.options.directory, clock),
       tasks: this.monitor.tasks,
     });
     return this.created;
