@@ -5,6 +5,8 @@ export type { Application, Command, Restorer } from "../core/commitlog/applicati
 export { noOutcome } from "../core/commitlog/application.ts";
 export { SnapshotMap } from "../core/commitlog/snapshot-map.ts";
 export { EventStore } from "../core/events/event-store.ts";
+export type { JobsSummary } from "../core/jobs/job-store.ts";
+export { JobStore } from "../core/jobs/job-store.ts";
 export type { CommandCodec, CommandOf, OutcomeOf } from "../core/program/codec.ts";
 export { jsonOutcome, Refusal } from "../core/program/json-outcome.ts";
 export type { LogPosition } from "../core/program/program.ts";

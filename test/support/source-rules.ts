@@ -22,6 +22,7 @@ const prodLayers = [
   "clients/common",
   "clients/log",
   "clients/events",
+  "clients/jobs",
   "clients/metadata",
   "clients/locks",
   "clients/ledgers",
@@ -139,6 +140,14 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/io/",
     "src/core/commitlog/",
     "src/core/program/",
+  ],
+  "src/core/jobs/": [
+    "src/core/jobs/",
+    "src/core/base/",
+    "src/core/io/",
+    "src/core/commitlog/",
+    "src/core/program/",
+    "src/core/client/",
   ],
   "src/core/ledger/": ["src/core/ledger/", "src/core/base/", "src/core/io/"],
   "src/core/stream/": [

@@ -61,7 +61,10 @@ export function devProgram(): Command {
       `use this port and the next ${portCount - 1} instead of the usual ones`,
       wholeNumber(basePortMin, basePortMax),
     )
-    .option("--program <file>", 'run a program on the log: "events", or a module that exports its class')
+    .option(
+      "--program <file>",
+      'run a program on the log: "events", "jobs", or a module that exports its class',
+    )
     .option("--json", 'print events as JSON, one per line: "ready", "exited", "stopping"')
     .addHelpText("after", closing);
 }

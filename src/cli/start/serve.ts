@@ -58,7 +58,10 @@ export function serveProgram(finish: Finish = () => undefined): Command {
         command.error("error: specify --config FILE, or --self-id and the node's other settings");
       const request = { single: true, config, basePort: defaultBasePort, flags: nodeFlagsOf(command) };
       return await (await import("./start.ts")).runStart(name, { ...request, program: values.program });
-    }).option("--program <file>", 'run a program on the log: "events", or a module that exports its class'),
+    }).option(
+      "--program <file>",
+      'run a program on the log: "events", "jobs", or a module that exports its class',
+    ),
   );
   define(
     "metadata",

@@ -1,9 +1,8 @@
 import { inspect } from "node:util";
 import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
-import { EventStore } from "../../core/events/event-store.ts";
 import { checkedObject, checkKeys } from "../clients/common/client-input.ts";
-import { isApplication } from "../servers/log/load-program.ts";
+import { builtInPrograms, isApplication } from "../servers/log/load-program.ts";
 import type { TestClusterOptions, TestService } from "./start-cluster.ts";
 
 export interface ClusterPlan {
@@ -19,6 +18,7 @@ export interface ClusterPlan {
 const included: { readonly [service in TestService]: readonly TestService[] } = {
   log: [],
   events: ["log"],
+  jobs: ["log"],
   metadata: [],
   streams: ["metadata"],
   brokers: [],
@@ -61,19 +61,18 @@ export function checkedClusterOptions(options: TestClusterOptions): ClusterPlan 
   // A class is a function too, but cannot be called.
   if (application !== undefined && (typeof application !== "function" || /^class\b/.test(`${application}`)))
     throw wrong("application", application, "a function that creates the program, such as () => new Store()");
-  if (application !== undefined && services.includes("events"))
+  const [builtIn, other] = new Set(services.filter((service) => builtInPrograms.has(service)));
+  if (builtIn !== undefined && (application ?? other) !== undefined)
     throw new LogError(
       "bad-configuration",
-      'a log runs one program: remove application, or "events" from services',
+      `a log runs one program: remove ${other === undefined ? "application" : `"${other}"`}, or "${builtIn}" from services`,
     );
   if (application !== undefined && !services.includes("log"))
     throw new LogError("bad-configuration", 'application runs on the log: add "log" to services');
   return {
     services: new Set(services.flatMap((service: TestService) => [service, ...included[service]])),
     nodes: checkedChoice("nodes", nodes, [1, 3]),
-    application: services.includes("events")
-      ? () => new EventStore()
-      : application && (() => checkedProgram(application())),
+    application: builtInPrograms.get(builtIn) ?? (application && (() => checkedProgram(application()))),
     logLevel: checkedChoice("logLevel", logLevel, ["silent", "error", "warn", "info", "debug"]),
     nodeLogLevel: options.logLevel ?? (application === undefined ? logLevel : "error"),
   };

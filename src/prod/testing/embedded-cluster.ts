@@ -29,7 +29,13 @@ import { type PortBlock, reservePorts } from "./port-block.ts";
 import { ServerSlot } from "./server-slot.ts";
 import type { TestCluster, TestService } from "./start-cluster.ts";
 
-const raftRoles = { log: "log", events: "log", metadata: "metadata", brokers: "broker" } as const;
+const raftRoles = {
+  log: "log",
+  events: "log",
+  jobs: "log",
+  metadata: "metadata",
+  brokers: "broker",
+} as const;
 /** It has no rival, and would otherwise wait for half a second at each start. */
 const soleVoterTiming = { heartBeatTimeIntervalMs: 25, electionTimeoutMsMin: 50, electionTimeoutMsMax: 50 };
 /** All clients of a test have the same address. */
@@ -164,7 +170,7 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
   }
 
   async leader(service: keyof typeof raftRoles): Promise<string> {
-    this.require(checkedChoice("the service", service, ["log", "events", "metadata", "brokers"]));
+    this.require(checkedChoice("the service", service, ["log", "events", "jobs", "metadata", "brokers"]));
     const members = this.withRole(raftRoles[service]);
     return await this.until(`${service} has no leader`, members, () => {
       const leader = members.find(({ status }) => status?.role === "leader");

@@ -6,10 +6,11 @@ import { checkedClusterOptions } from "./cluster-input.ts";
 import { EmbeddedCluster } from "./embedded-cluster.ts";
 
 /**
- * A service of a test cluster. `events` is the log with the program for `EventClient`. `streams` includes ledgers and
+ * A service of a test cluster. `events` and `jobs` are the log with the program for `EventClient` or for BullMQ.
+ * `streams` includes ledgers and
  * `metadata`, which is all that locks need. `broker-proxy` adds the proxy for RocketMQ's gRPC clients to `brokers`.
  */
-export type TestService = "log" | "events" | "metadata" | "streams" | "brokers" | "broker-proxy";
+export type TestService = "log" | "events" | "jobs" | "metadata" | "streams" | "brokers" | "broker-proxy";
 
 /** The options of `startCluster`. */
 export interface TestClusterOptions<P extends Application = Application> {
@@ -28,7 +29,7 @@ export interface TestClusterOptions<P extends Application = Application> {
  * LogError `bad-configuration`.
  */
 export interface TestCluster<P extends Application = Application> {
-  /** The option `peers` of `LogClient` and `EventClient`. */
+  /** The option `peers` of `LogClient`, `EventClient` and `openJobs`. */
   readonly peers: string;
   /** The option `zkServers` of `LockClient` and `LedgerClient`. */
   readonly metadata: string;
@@ -45,7 +46,7 @@ export interface TestCluster<P extends Application = Application> {
   /** The names of all servers, running or not, such as `log-n0`. */
   readonly servers: readonly string[];
   /** Waits until a majority of the service's servers follow one leader, for at most 30 s. @returns its name. */
-  leader(service: "log" | "events" | "metadata" | "brokers"): Promise<string>;
+  leader(service: "log" | "events" | "jobs" | "metadata" | "brokers"): Promise<string>;
   /** A running log node, by default any, for `propose` and `query`. A restart replaces the object. */
   logNode(server?: string): QuorumServer<P>;
   /** Stops a server gracefully, as SIGTERM does. */

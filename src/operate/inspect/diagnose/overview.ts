@@ -104,10 +104,17 @@ function groupRow(group: RaftGroup): ServiceRow {
     role: group.role,
     name: group.name,
     title: { log: "Log", metadata: "Metadata", broker: "Brokers" }[group.role],
-    summary: `${readyText(servers)}, ${led}`,
+    summary: `${readyText(servers)}, ${led}${jobsText(leader)}`,
     leader: leader?.name ?? null,
     servers,
   };
+}
+
+function jobsText(leader: RaftServer | undefined): string {
+  const counts = leader?.report?.jobs?.jobs;
+  if (counts === undefined) return "";
+  const present = Object.entries(counts).filter(([, count]) => count > 0);
+  return `; jobs: ${present.map(([state, count]) => `${count} ${state}`).join(", ") || "none"}`;
 }
 
 function raftState(server: RaftServer, leader: RaftServer | undefined): string {

@@ -2,6 +2,7 @@ import { clientAddressOf, type Server, type Snapshot, serversOf } from "../snaps
 import { backlogProblems } from "./backlog-problems.ts";
 import { isStalled, mayServe, unfit } from "./condition.ts";
 import { groupProblems, hasQuorum } from "./group-problems.ts";
+import { jobProblems } from "./job-problems.ts";
 import { critical, type Problem, warning } from "./problem.ts";
 import { routingProblems } from "./routing-problems.ts";
 import { clusterProblems, namespaceProblems } from "./stream-problems.ts";
@@ -99,6 +100,7 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
     const text = `The disk of ${who} is ${Math.round(100 * share)}% full; ${bytesText(disk?.freeBytes ?? 0)} is free.`;
     yield warning("disk-space", text, space, server);
   }
+  yield* jobProblems(server);
   yield* backlogProblems(server, broker?.diskShortage !== undefined || share > diskShareMax);
   for (const { group, topic, limit, longestKey } of broker?.stoppedGroups ?? []) {
     if (longestKey !== undefined) {

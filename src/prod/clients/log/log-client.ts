@@ -1,37 +1,28 @@
 // Declares `Symbol.asyncDispose` for programs that compile against an older library.
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import type { NodeId } from "../../../core/base/brand.ts";
 import { LogError } from "../../../core/base/errors.ts";
 import type { Done } from "../../../core/base/task.ts";
 import { type Micros, mebibyte } from "../../../core/base/units.ts";
-import {
-  type AppendResult,
-  type CancelHandle,
+import type {
+  AppendResult,
+  CancelHandle,
   Client,
-  type ReadOptions,
-  type TailEvents,
-  type TailHandle,
+  ReadOptions,
+  TailEvents,
+  TailHandle,
 } from "../../../core/client/client.ts";
-import { type ClientPeer, clientConfig } from "../../../core/client/client-config.ts";
 import type { TailPlan } from "../../../core/client/client-event.ts";
 import { lostPosition } from "../../../core/client/tailer.ts";
 import type { MemberStatus, NodeStatus, LogEntry as WireEntry } from "../../../core/commitlog/protocol.ts";
-import type { Address, Network } from "../../../core/io/network.ts";
 import { jsonOutcome } from "../../../core/program/json-outcome.ts";
 import type { MembersChange } from "../../../core/raft/members.ts";
-import { SystemClock } from "../../platform/ports/clock.ts";
-import { HostRandom } from "../../platform/ports/random.ts";
+import type { SystemClock } from "../../platform/ports/clock.ts";
 import { addAbortListener, removeAbortListener } from "../../platform/process/abort-listeners.ts";
-import { defaultGroup, defaultPeers } from "../../platform/process/defaults.ts";
-import { checkedNodes } from "../../platform/process/peer-list.ts";
-import { Turns } from "../../platform/process/turn.ts";
-import { DialNetwork } from "../../platform/wire/dial-network.ts";
+import type { Turns } from "../../platform/process/turn.ts";
 import { appendAll, appendedAt, type EntrySource } from "../common/append-all.ts";
 import {
   checkedAfter,
-  checkedCluster,
-  checkedGroup,
   checkedIndex,
   checkedMember,
   checkedNode,
@@ -39,9 +30,7 @@ import {
   checkedSignal,
   checkedSource,
   checkedSwitch,
-  checkedText,
   checkedTimeoutMs,
-  checkedTls,
   checkKeys,
   copyOptions,
   EntryCopies,
@@ -59,9 +48,9 @@ import {
   type TailOptions,
 } from "../common/client-options.ts";
 import { PacedPieces } from "../common/paced-pieces.ts";
-import { Reachability } from "../common/reachability.ts";
+import type { Reachability } from "../common/reachability.ts";
 import { TailIterator, withPromptClose } from "../common/tail-iterator.ts";
-import { dialOf } from "../common/tls-options.ts";
+import { type ClientHost, connectClient } from "./connect-client.ts";
 import { checkedQuery } from "./query-input.ts";
 
 /** Limits on the appends that wait in one client or are in flight. */
@@ -74,12 +63,6 @@ export type InternalCallOptions = CallOptions & { readonly [measuresSilence]?: b
 
 /** `Client.receivingAt`, for the same clients. */
 export let receivingAtOf: (log: LogClient) => Micros;
-
-/** What an in-process client shares with its node. */
-export interface ClientHost {
-  readonly turns: Turns;
-  readonly network: Network;
-}
 
 /**
  * The client API of the log: a promise wrapper around the client that the simulator tests. A client caches
@@ -107,33 +90,20 @@ export class LogClient {
   constructor(options: LogClientOptions = {}, host?: ClientHost) {
     checkKeys(checkedObject("options", options), optionNames);
     this.timeoutMs = checkedTimeoutMs(options.timeoutMs ?? defaultTimeoutMs);
-    this.turns = host?.turns ?? new Turns();
-    this.clock = new SystemClock(this.turns);
     const sessions = checkedSwitch(options.sessions ?? true, "sessions");
-    const config = clientConfig({
-      group: checkedGroup(options.group ?? defaultGroup),
-      peers: checkedNodes(checkedText("peers", options.peers ?? defaultPeers)),
-      name: checkedText("name", options.name ?? ""),
-      cluster: checkedCluster(options.cluster ?? ""),
+    const limits = {
       sessions,
       pendingAppendsMax,
       pendingBytesMax,
       // Without a session an append cannot be retried, so do not time it out before its caller does.
       ...(sessions ? {} : { requestTimeout: Math.min(Math.ceil(this.timeoutMs), 3_600_000) * 1_000 }),
-    });
-    const peers = (): readonly ClientPeer[] => this.client.peers;
-    const verifiedNodes = new Map<Address, NodeId>();
-    this.reachability = new Reachability(peers, this.clock);
-    const ports = {
-      clock: this.clock,
-      network: this.reachability.watch(
-        host?.network ??
-          new DialNetwork({ turns: this.turns, dial: dialOf(checkedTls(options.tls), peers, verifiedNodes) }),
-      ),
-      random: new HostRandom(),
-      provenAt: (address: Address) => verifiedNodes.get(address),
     };
-    this.client = new Client(config, ports);
+    ({
+      client: this.client,
+      clock: this.clock,
+      turns: this.turns,
+      reachability: this.reachability,
+    } = connectClient(options, limits, host));
   }
 
   /**

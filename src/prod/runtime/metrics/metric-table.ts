@@ -79,6 +79,13 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_client_connections", "gauge", [], "Open connections of log clients, including gRPC; at most `connectionsMax`."],
     ["quorumlog_connections_refused_total", "counter", ["reason"], "Rejected connections: `http1`, `garbage`, `silent` (no data for ten seconds), `too-many` (`connectionsMax` or the open file limit; the log says which), `tls` (the handshake failed, or the node has no TLS). `not-authorised` counts denied calls."],
   ],
+  "Jobs of BullMQ": [
+    ["quorumlog_jobs", "gauge", ["state"], "The jobs of all queues, by BullMQ's state."],
+    ["quorumlog_jobs_records", "gauge", [], "The [records](BULLMQ.md#limits) that the node holds in memory."],
+    ["quorumlog_jobs_records_max", "gauge", [], "The number of records at which adds are refused."],
+    ["quorumlog_jobs_payload_bytes", "gauge", [], "The data, results and log lines of jobs that the log retains."],
+    ["quorumlog_jobs_disk_full", "gauge", [], "1 while the node, as the leader, would refuse adds to keep disk space for the workers."],
+  ],
   "Metadata server": [
     ["quorumlog_metadata_znodes", "gauge", [], "Znodes in the tree."],
     ["quorumlog_metadata_ephemerals", "gauge", [], "Ephemeral znodes."],

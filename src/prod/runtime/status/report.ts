@@ -9,6 +9,7 @@ import {
   text,
 } from "../../../core/broker/protocol/shapes.ts";
 import type { RetentionReport } from "../../../core/broker/retention/retention-report.ts";
+import type { JobsSummary } from "../../../core/jobs/job-store.ts";
 import type { Quorums } from "../../../core/ledger/client/schedule.ts";
 import type { IndexSpan } from "../../../core/storage/entry-range.ts";
 import type { OverdueStreams } from "../../../core/stream/retention-sweep.ts";
@@ -48,6 +49,8 @@ export interface ServiceFacts {
   readonly raft?: RaftReport | undefined;
   readonly bookie?: BookieReport | undefined;
   readonly broker?: BrokerReport | undefined;
+  /** Of a log node with the program `jobs`. */
+  readonly jobs?: JobsSummary | undefined;
   /** Of a write proxy: the quorums of new segments. */
   readonly quorums?: Quorums | undefined;
   /** Of a write proxy: the streams that keep records beyond their retention. */

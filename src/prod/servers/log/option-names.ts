@@ -24,7 +24,7 @@ export function checkOptionNames(
 
 /** For the options of `QuorumServer`. @throws LogError bad-configuration. */
 export function checkServerOptions(options: object): void {
-  checkOptionNames(options, ["application", "listener", "slow", "authorise"], (name) => {
+  checkOptionNames(options, ["application", "listener", "slow", "authorise", "hasPort"], (name) => {
     if (name === "tls") return "Pass tlsCert, tlsKey and tlsCa to loadConfig.";
     return configKeys.some(({ key }) => key === name) ? "Pass it to loadConfig, in flags." : undefined;
   });

@@ -9,7 +9,8 @@ import { InProcessNetwork } from "../../../core/node/peers/in-process-network.ts
 import { type CommandOf, decodeOutcome, encodeCommand, type OutcomeOf } from "../../../core/program/codec.ts";
 import { deepCopy } from "../../../core/program/deep-copy.ts";
 import { checkedSwitch } from "../../clients/common/client-input.ts";
-import type { CallOptions, ReadOptions } from "../../clients/common/client-options.ts";
+import type { CallOptions, LogClientOptions, ReadOptions } from "../../clients/common/client-options.ts";
+import type { ClientHost } from "../../clients/log/connect-client.ts";
 import { LogClient } from "../../clients/log/log-client.ts";
 import type { Turns } from "../../platform/process/turn.ts";
 
@@ -39,14 +40,21 @@ export interface ProgramCallsOptions<P> {
   readonly config: NodeConfig;
   readonly clock: Clock;
   readonly turns: Turns;
-  /** The network to the other nodes. */
-  readonly tcp: Network;
+  /** The network to the other nodes; undefined for a node without a port. */
+  readonly tcp: Network | undefined;
+}
+
+/** How a client in a node's own process reaches the group. */
+export interface OwnClient {
+  readonly options: LogClientOptions;
+  readonly host: ClientHost;
 }
 
 /** Proposals and queries from a node's own process to its program. */
 export class ProgramCalls<P extends Application> {
   /** The node uses it too, so that requests to the local node need no socket. */
   readonly network: Network;
+  readonly ownClient: OwnClient;
   private readonly application: P;
   private readonly self: NodeId;
   private readonly log: LogClient;
@@ -58,7 +66,11 @@ export class ProgramCalls<P extends Application> {
     this.self = config.self;
     this.network = new InProcessNetwork(own, clock, tcp);
     const voters = peers.map(({ node, address }) => `${node}-${address}`).join(";");
-    this.log = new LogClient({ group, peers: voters, name: config.self }, { turns, network: this.network });
+    this.ownClient = {
+      options: { group, peers: voters, name: config.self },
+      host: { turns, network: this.network },
+    };
+    this.log = new LogClient(this.ownClient.options, this.ownClient.host);
   }
 
   async propose(command: CommandOf<P>, options?: CallOptions): Promise<OutcomeOf<P>> {

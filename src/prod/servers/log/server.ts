@@ -2,6 +2,7 @@ import type { Logger } from "pino";
 import { LogError } from "../../../core/base/errors.ts";
 import type { Application } from "../../../core/commitlog/application.ts";
 import type { Trace } from "../../../core/io/trace.ts";
+import { JobStore } from "../../../core/jobs/job-store.ts";
 import type { PeerAddress } from "../../../core/node/config.ts";
 import type { Node } from "../../../core/node/node.ts";
 import type { CommandOf, OutcomeOf } from "../../../core/program/codec.ts";
@@ -16,12 +17,14 @@ import { type Authorise, authoriseByRole } from "../../platform/tls/tls-identity
 import { clientsMax } from "../../platform/wire/port-guard.ts";
 import { LogService } from "../../runtime/grpc/log-service.ts";
 import type { NetworkOptions } from "../../runtime/lifecycle/network.ts";
+import { nodesOf } from "../../runtime/lifecycle/peer-reachability.ts";
 import { RaftNode } from "../../runtime/lifecycle/raft-node.ts";
 import type { Metrics } from "../../runtime/metrics/metrics.ts";
 import { trafficOf } from "../../runtime/status/own-report.ts";
 import type { ServerConfig } from "./config.ts";
+import { addJobMetrics } from "./job-metrics.ts";
 import { checkServerOptions } from "./option-names.ts";
-import { ProgramCalls, withProgram } from "./program-calls.ts";
+import { type OwnClient, ProgramCalls, withProgram } from "./program-calls.ts";
 
 /** The options of the `QuorumServer` constructor. */
 export interface QuorumServerOptions<P extends Application = Application> {
@@ -33,7 +36,12 @@ export interface QuorumServerOptions<P extends Application = Application> {
   readonly slow?: () => void;
   /** Authorises clients when TLS is enabled. By default the roles in their certificates decide. */
   readonly authorise?: Authorise;
+  /** With false, only this process can reach the node. It must run a program, and be the group's only member. */
+  readonly hasPort?: boolean;
 }
+
+/** For clients that share the process of a node with a program. */
+export let ownClientOf: (server: QuorumServer<Application>) => OwnClient;
 
 /** A node in this process, with its disk, network, metrics and HTTP endpoints. */
 export class QuorumServer<P extends Application = Application> {
@@ -44,8 +52,13 @@ export class QuorumServer<P extends Application = Application> {
   private readonly raft: RaftNode;
   private readonly program: ProgramCalls<P> | undefined;
   private readonly slow: (() => void) | undefined;
+  private readonly hasPort: boolean;
   private hasStarted = false;
   private stopping = false;
+
+  static {
+    ownClientOf = (server) => server.calls.ownClient;
+  }
 
   constructor(requested: ServerConfig, logger: Logger, options: QuorumServerOptions<P> = {}) {
     checkServerOptions(options);
@@ -54,12 +67,19 @@ export class QuorumServer<P extends Application = Application> {
     const { listener, authorise = authoriseByRole } = options;
     this.slow = options.slow;
     const application = options.application?.();
+    this.hasPort = options.hasPort ?? true;
+    if (!this.hasPort && application === undefined)
+      throw new LogError(
+        "bad-configuration",
+        "a node without a port needs a program: pass an `application` to QuorumServer",
+      );
     const { limits } = requested.node;
     const connectionsMax = Math.min(limits.connectionsMax, clientsMax());
     const node = { ...withProgram(requested.node, application), limits: { ...limits, connectionsMax } };
     const config = { ...requested, node };
     this.config = config;
     this.logger = logger;
+    const jobs = application instanceof JobStore ? application : undefined;
     const turns = new Turns();
     const logService = new LogService(
       () => this.node,
@@ -74,7 +94,7 @@ export class QuorumServer<P extends Application = Application> {
       facts: () => {
         const [status] = this.raft.statuses();
         const commits = status && this.metrics.countsOf(status.group).commits.seconds;
-        return { traffic: trafficOf((status?.commitIndex ?? -1) + 1, commits) };
+        return { traffic: trafficOf((status?.commitIndex ?? -1) + 1, commits), jobs: jobs?.summary() };
       },
       directory: config.dataDirectory,
       directorySetting: { value: config.dataDirectory, origin },
@@ -92,7 +112,10 @@ export class QuorumServer<P extends Application = Application> {
     const { clock, tcp, contained, metrics } = this.raft;
     logService.contained = contained;
     this.metrics = metrics;
-    this.program = application && new ProgramCalls({ application, config: node, clock, turns, tcp });
+    if (jobs !== undefined) addJobMetrics(metrics.registry, jobs);
+    this.program =
+      application &&
+      new ProgramCalls({ application, config: node, clock, turns, tcp: this.hasPort ? tcp : undefined });
     this.node = this.raft.create(node, this.program?.network);
   }
 
@@ -111,11 +134,23 @@ export class QuorumServer<P extends Application = Application> {
     this.hasStarted = true;
     for (const warning of config.warnings) this.logger.warn(warning);
     await this.raft.start(this.slow);
+    if (!this.hasPort) await this.requireAlone();
     const http = config.httpPort === 0 ? undefined : this.raft.monitor.origin;
     const tls = config.tls !== undefined;
     this.logger.info(
       { listen: config.node.listen, tls, http, data: config.dataDirectory, version },
       "started",
+    );
+  }
+
+  private async requireAlone(): Promise<void> {
+    const members = nodesOf(this.node);
+    if (members.length <= 1) return;
+    await this.stop();
+    const peers = members.map(({ node, address }) => `${node}-${address}`).join(";");
+    throw new LogError(
+      "bad-configuration",
+      `${this.config.dataDirectory} belongs to a group of several nodes, so its node needs a port: set dLegerPeers to ${peers}`,
     );
   }
 
