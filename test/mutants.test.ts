@@ -45,6 +45,7 @@ const constructedTraces: Readonly<Record<string, readonly string[]>> = {
   "models/log/checker/raft/read-only": ["hands-over"],
   "models/log/checker/steady-leader": ["keeps-leading", "needless-refusal"],
   "models/log/program/applied": ["one-snapshot-at-a-time"],
+  "models/log/program/simulate-program": ["woken-queries"],
   "models/stream/stream-model": ["clients-keep-their-order", "end-is-final"],
   "models/system/overload": ["returns-to-idle", "stored-as-reported", "write-order"],
   run: ["determinism"],

@@ -1,8 +1,17 @@
 /** The `quorumlog/server` entry point, for embedding a node in another program. */
 export type { FaultCode, Retry } from "../core/base/errors.ts";
 export { LogError } from "../core/base/errors.ts";
-export type { Application, Command, Restorer } from "../core/commitlog/application.ts";
-export { noOutcome } from "../core/commitlog/application.ts";
+export type {
+  Application,
+  Command,
+  EntrySlice,
+  LeaderTime,
+  NotYet,
+  ProgramLog,
+  QueryContext,
+  Restorer,
+} from "../core/commitlog/application.ts";
+export { noOutcome, notYet } from "../core/commitlog/application.ts";
 export { SnapshotMap } from "../core/commitlog/snapshot-map.ts";
 export { EventStore } from "../core/events/event-store.ts";
 export type { JobsSummary } from "../core/jobs/job-store.ts";

@@ -1,10 +1,13 @@
 import * as fs from "node:fs";
+import { promisify } from "node:util";
+import { credentials, makeClientConstructor } from "@grpc/grpc-js";
 import { expect } from "chai";
 import { portCount } from "#cli/dev/ports";
 import { freePort, freePortRange } from "#harness/free-ports";
 import { Processes } from "#harness/servers/processes";
 import { logNode } from "#harness/servers/roles";
-import { EventClient, LogClient } from "#prod/index";
+import { EventClient, jsonOutcome, LogClient } from "#prod/index";
+import { loadLogService } from "#prod/runtime/grpc/proto";
 import { projectRoot } from "../support/sources.ts";
 import type { Ready } from "./support/dev.ts";
 import { programsOf } from "./support/documents.ts";
@@ -78,6 +81,52 @@ describe("e2e: docs/EVENTS.md and --program", function () {
     ]);
     expect(code, stderr).to.equal(0);
     expect(JSON.parse(`${stdout}`).results[0]).to.include({ events: 100, streams: 10 });
+  });
+
+  it("runs the leases of docs/PROGRAMS.md, with the leader's time and waiting queries", async () => {
+    fs.mkdirSync(processes.path("node_modules"));
+    fs.symlinkSync(projectRoot, processes.path("node_modules/quorumlog"));
+    const file = processes.path("leases.mjs");
+    fs.writeFileSync(
+      file,
+      programsOf("docs/PROGRAMS.md").find(({ text }) => text.includes("class Leases")).text,
+    );
+    const { peers, node } = await oneNode("n0", file);
+    await node.start();
+    const client = new LogClient({ peers, timeoutMs: 60_000 });
+    processes.onStop(() => client.close());
+    const send = async (command) => jsonOutcome((await client.append(JSON.stringify(command))).outcome);
+    const failure = (call) => call.then(expect.fail, (error) => error);
+    const query = { isFree: "report" };
+
+    await send({ name: "report", holder: "a" });
+    const stolen = await failure(send({ name: "report", holder: "b", now: Date.now() + 3_600_000 }));
+    expect(stolen.message).to.equal("a holds report");
+    expect([await client.query(query), await client.query(query, { waitMs: 50 })]).to.deep.equal([
+      false,
+      false,
+    ]);
+    for (const waitMs of [-1, Number.NaN, "5"])
+      expect(await failure(client.query(query, { waitMs }))).to.include({ code: "bad-configuration" });
+    const signal = AbortSignal.timeout(50);
+    expect(await failure(client.query(query, { waitMs: 60_000, signal }))).to.include({ code: "cancelled" });
+
+    const grpc = new (makeClientConstructor(loadLogService(), "Log"))(
+      peers.slice("n0-".length),
+      credentials.createInsecure(),
+    );
+    processes.onStop(() => grpc.close());
+    const byGrpc = async (waitMs) => {
+      const { answer, notYet } = await promisify(grpc.Query.bind(grpc))({
+        input: Buffer.from(JSON.stringify(query)),
+        waitMs,
+      });
+      return [jsonOutcome(answer), notYet];
+    };
+    const waiting = [client.query(query, { waitMs: Number.POSITIVE_INFINITY }), byGrpc(60_000)];
+    expect(await byGrpc(50)).to.deep.equal([false, true]);
+    await send({ name: "report", holder: "a", release: true });
+    expect(await Promise.all(waiting)).to.deep.equal([true, [true, false]]);
   });
 
   it("runs the module of docs/PROGRAMS.md, and then refuses any other program", async () => {

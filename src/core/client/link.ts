@@ -6,6 +6,7 @@ import {
   type ClientRequest,
   type ClientResponse,
   clientVersion,
+  type Fault,
   type ServerHello,
   type ServerLimits,
 } from "../commitlog/protocol.ts";
@@ -22,11 +23,13 @@ export interface Waiter {
 }
 
 interface Outstanding {
+  readonly id: number;
   readonly waiter: Waiter;
   /** The size of a large request; otherwise 0. */
   readonly bytes: number;
   /** Whether the response may be large. */
   readonly large: boolean;
+  readonly isWaitingQuery: boolean;
   /** Whether the response waits for a sync. */
   readonly isWrite: boolean;
   readonly sentAt: Micros;
@@ -144,7 +147,7 @@ export class NodeLink {
   private heardAt: Micros = 0;
   /** When a part of a slow frame last arrived, at either end. All other requests or responses are behind such a frame. */
   receivingAt: Micros = Number.NEGATIVE_INFINITY;
-  /** When a response that may be large last arrived, except for a tail's. */
+  /** When a response that may be large last arrived, except for a tail's or a waiting query's. */
   private readAt: Micros = Number.NEGATIVE_INFINITY;
   /** Since when something is outstanding; Infinity while nothing is. */
   private busySince: Micros = Number.POSITIVE_INFINITY;
@@ -229,9 +232,11 @@ export class NodeLink {
     this.sent += 1;
     const sentAt = turn.now;
     this.outstanding.set(id, {
+      id,
       waiter,
       bytes: largeBytesOf(request),
       large,
+      isWaitingQuery: request.type === "waiting-query",
       sentAt,
       order: this.sent,
       isWrite,
@@ -280,11 +285,14 @@ export class NodeLink {
     // The node repeats its hello once it has joined a cluster.
     if (response.type === "server-hello" && this.cluster === "") this.cluster = response.cluster;
     if (response.type === "pong" && response.requestId === 0) this.receivingAt = turn.now;
+    if (response.type === "fault" && response.requestId === 0 && response.code === "malformed-frame")
+      this.refuseWaitingQueries(response, turn);
     const found = this.outstanding.get(response.requestId);
     if (found === undefined) return undefined;
     this.outstanding.delete(response.requestId);
     this.recordResponse(found.order, turn.now);
-    if (response.type === "entry" || response.type === "query-answered") this.readAt = turn.now;
+    if (response.type === "entry" || (response.type === "query-answered" && !found.isWaitingQuery))
+      this.readAt = turn.now;
     if (found.isWrite && response.type !== "fault") this.shared.writeTime = turn.now - found.sentAt;
     if (this.outstanding.size === 0) {
       this.dueAt = Number.POSITIVE_INFINITY;
@@ -295,6 +303,19 @@ export class NodeLink {
     if (logResponseTypes.has(response.type)) this.pinCluster();
     found.waiter.onResponse(response, this, turn);
     return undefined;
+  }
+
+  /**
+   * The node could not decode a request, and closes the connection. The previous release does that for a waiting query,
+   * so a retry would only break the connection again.
+   */
+  private refuseWaitingQueries(fault: Fault, turn: Turn): void {
+    const message = `${this.peer.node} runs a release before 0.6, whose queries cannot wait: upgrade every node first`;
+    for (const { id, waiter, isWaitingQuery } of [...this.outstanding.values()]) {
+      if (!isWaitingQuery) continue;
+      this.outstanding.delete(id);
+      waiter.onResponse({ ...fault, code: "wrong-version", retry: "never", message }, this, turn);
+    }
   }
 
   onHandshake(

@@ -48,6 +48,7 @@ export class NotYet<Answer = unknown> {
  * @param answerAtTimeout what the client receives when its wait ends, or at once if it does not wait.
  */
 export function notYet<Answer>(key: string, answerAtTimeout: Answer): NotYet<Answer> {
+  if (typeof key !== "string") throw new TypeError("the key of notYet must be a string");
   return new NotYet(key, answerAtTimeout);
 }
 
@@ -112,7 +113,7 @@ export interface Application {
    */
   slicesOf?(result: Uint8Array): readonly EntrySlice[];
   /**
-   * For a program that needs its log only from `neededFrom` on: an estimate of the size of its snapshot. Retention is
+   * For a program with `neededFrom`, whose readers need no other entries: an estimate of the size of its snapshot. Retention is
    * then on by default, the log grows by four times this size between snapshots, and `trim` stops at `neededFrom`.
    */
   readonly stateBytes?: number;
@@ -220,6 +221,11 @@ export interface DerivedFiles {
    */
   flush(index: number, done: () => void): void;
   close(done: () => void): void;
+}
+
+/** `stateBytes`, if it applies. */
+export function stateBytesOf(application: Application | undefined): number | undefined {
+  return application?.neededFrom === undefined ? undefined : application.stateBytes;
 }
 
 /**

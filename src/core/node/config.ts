@@ -68,11 +68,12 @@ export interface NodeLimits extends RaftLimits, StoreLimits {
   readonly idleMarkDelay: Micros;
   /** How often to check a full disk for free space. */
   readonly roomInterval: Micros;
-  /** The longest that a tail request waits for new entries before it returns empty. */
+  /** The longest that a tail request waits for new entries before it returns empty. It also limits a query's wait. */
   readonly tailWaitMax: Micros;
   /** Appends that were accepted from clients and not yet answered. */
   readonly pendingAppendsMax: number;
   readonly pendingAppendBytesMax: number;
+  /** Tail requests that wait. As many queries may wait besides. */
   readonly tailsMax: number;
   /** The leader's value is written to the log and applies on every node. */
   readonly sessionsMax: number;

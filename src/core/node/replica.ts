@@ -4,7 +4,7 @@ import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
 import type { Stamp } from "../commitlog/admission.ts";
-import type { Restorer } from "../commitlog/application.ts";
+import { type Restorer, stateBytesOf } from "../commitlog/application.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import { type CommitLogLimits, commandsMax } from "../commitlog/limits.ts";
 import { nameOf } from "../commitlog/program-name.ts";
@@ -332,7 +332,7 @@ export class Replica {
     return new LogCompactor({
       clock: ports.clock,
       retention: retentionFor(application, groupConfig.keeping, config.limits.segmentBytes),
-      stateBytes: () => application?.stateBytes,
+      stateBytes: () => stateBytesOf(application),
       ageOf: (index) => this.ages.ageOf(index),
       neededFrom: (starts, outlook) =>
         application?.needsWholeLog === true

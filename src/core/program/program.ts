@@ -1,9 +1,16 @@
 import { concatBytes } from "../base/bytes.ts";
-import { type Application, type Command as Entry, snapshotChunkBytesMax } from "../commitlog/application.ts";
+import {
+  type Application,
+  type Command as Entry,
+  type LeaderTime,
+  type ProgramLog,
+  snapshotChunkBytesMax,
+} from "../commitlog/application.ts";
 import { strictProgramFormatVersion } from "../storage/format/format.ts";
 import { whyNotStorable } from "./json-limits.ts";
 import { encodeOutcome, isRefusalOutcome, jsonOutcome, Refusal } from "./json-outcome.ts";
 import { jsonText, NotJson, refuseOpaque } from "./json-value.ts";
+import { requiredTime, timeIn, withTimeField } from "./leader-time.ts";
 import { type Rules, StateMap } from "./state-map.ts";
 
 /** A command's position in the log. It is unique, and the same on every node. */
@@ -33,12 +40,21 @@ const newline = 10;
  *     }
  *
  * Every node executes the same commands in the same order, so all have the same state. For that, `execute`
- * must depend only on the command and the maps: no clock, randomness, files or other variables.
+ * must depend only on the command, the maps and `leaderTime()`: no clock, randomness, files or other variables.
  */
 export abstract class Program<Command, Outcome = void> implements Application {
   private readonly maps = new Map<string, StateMap<unknown>>();
   /** Those of the command that is being executed; undefined between commands. */
   private executing: Rules | undefined;
+  /** See `timeIn`. Undefined between commands, and without `leaderTimeField`. */
+  #time: number | string | undefined;
+  #log: ProgramLog | undefined;
+
+  /**
+   * Enables `leaderTime()`. The leader adds its time to each command that is a JSON object, as a field of this name.
+   * `check` must tolerate that field. Keep the name in all later versions of the program.
+   */
+  declare readonly leaderTimeField?: string;
 
   /** See `Application.logFormat`. Do not override it. */
   get logFormat(): number {
@@ -71,6 +87,34 @@ export abstract class Program<Command, Outcome = void> implements Application {
     return map;
   }
 
+  /**
+   * For `execute`: the leader's wall clock when it appended the command, in milliseconds since the Unix epoch. It is the
+   * same on every node and in every replay. It can be less than that of an earlier command.
+   * @throws Refusal if the command has none; TypeError outside `execute`, or without `leaderTimeField`.
+   */
+  protected leaderTime(): number {
+    if (this.#time !== undefined) return requiredTime(this.#time);
+    throw new TypeError("leaderTime() needs leaderTimeField, and only execute may call it");
+  }
+
+  /**
+   * For `execute`: the queries that have answered `notYet(key, ...)` are asked again after this command.
+   * @param count on each node only so many, beginning with the one that has been asleep longest. Default: all.
+   */
+  protected wakeQueries(key: string, count?: number): void {
+    this.#log?.wake(key, count);
+  }
+
+  /** See `Application.attachLog`. Do not override it. */
+  attachLog(log: ProgramLog): void {
+    this.#log = log;
+  }
+
+  /** See `Application.stampCommand`. Do not override it. */
+  stampCommand(body: Uint8Array, { wallMs }: LeaderTime): Uint8Array {
+    return this.leaderTimeField === undefined ? body : withTimeField(body, this.leaderTimeField, wallMs);
+  }
+
   /** Encodes a command for the log. @throws what `check` throws; Refusal unless the command is JSON. */
   encode(command: Command): Uint8Array {
     const body = encoder.encode(textOf(this.check(command)));
@@ -95,13 +139,17 @@ export abstract class Program<Command, Outcome = void> implements Application {
 
   apply({ index, term, body, isLegacy }: Entry): Uint8Array {
     let command: Command;
+    let time: number | string | undefined;
     try {
-      command = this.check(JSON.parse(decoder.decode(body)));
+      const input: unknown = JSON.parse(decoder.decode(body));
+      if (this.leaderTimeField !== undefined) time = timeIn(input, this.leaderTimeField, isLegacy === true);
+      command = this.check(input);
     } catch (error) {
       return refused(error);
     }
     const rules = isLegacy === true ? "legacy" : "strict";
     this.executing = rules;
+    this.#time = time;
     for (const map of this.maps.values()) map.begin(rules);
     let end: "commit" | "roll-back" = "roll-back";
     try {
@@ -117,6 +165,7 @@ export abstract class Program<Command, Outcome = void> implements Application {
       return refused(error);
     } finally {
       this.executing = undefined;
+      this.#time = undefined;
       for (const map of this.maps.values()) map.end(end);
     }
   }

@@ -690,6 +690,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A program that is restored from a snapshot continues as the original does.",
   },
+  "woken-queries": {
+    subject: "service",
+    sentence: "A command that makes a waiting query answerable wakes it.",
+  },
   "one-snapshot-at-a-time": {
     subject: "service",
     sentence: "A node writes one copy of its program's state at a time.",

@@ -29,6 +29,16 @@ describe("client reads", () => {
     expect(index.value).to.equal(9);
   });
 
+  it("fails a waiting query at a node of the previous release, without breaking the connection again", () => {
+    const h = new Harness([(request) => ({ ...fault(request, "malformed-frame"), requestId: 0 })]);
+    const query = { program: "", input: Uint8Array.of(0x31) };
+    const call = h.call((done) => h.client.query(query, { timeout, wait: timeout }, done));
+    h.run(second);
+    expect(codeOf(call)).to.equal("wrong-version");
+    expect(call.error?.message).to.contain("n0 runs a release before 0.6");
+    expect(h.node(0).requests).to.have.length(1);
+  });
+
   it("returns to a connected node instead of waiting for unresponsive ones again", () => {
     for (const h of withEachFirstNode(() => [soleLeader(), soleLeader(), soleLeader()])) {
       get(h, 4);

@@ -64,6 +64,14 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     program: fc.constantFrom("", "events"),
     input: body,
   }),
+  fc.record({
+    type: fc.constant("waiting-query" as const),
+    requestId,
+    program: fc.constantFrom("", "events"),
+    input: body,
+    waitMicros: u64,
+  }),
+  fc.record({ type: fc.constant("cancel-query" as const), requestId }),
   fc.record({ type: fc.constant("transfer" as const), requestId, to: node }),
   fc.record({ type: fc.constant("set-read-only" as const), requestId, readOnly: fc.boolean() }),
   fc.record({ type: fc.constant("trim" as const), requestId, before: u64 }),
@@ -136,6 +144,7 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
   }),
   fc.record({ type: fc.constant("entry" as const), requestId, entry: fc.oneof(logEntry, entryWithRefusal) }),
   fc.record({ type: fc.constant("query-answered" as const), requestId, answer: body }),
+  fc.record({ type: fc.constant("query-expired" as const), requestId, answer: body }),
   fc.record({
     type: fc.constant("entries" as const),
     requestId,

@@ -1,7 +1,7 @@
 import type { LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import { type Micros, mebibyte, second } from "../../base/units.ts";
-import type { Application, RetentionOutlook } from "../../commitlog/application.ts";
+import { type Application, type RetentionOutlook, stateBytesOf } from "../../commitlog/application.ts";
 
 /**
  * Retention settings of a group's log. The oldest entries are deleted once they are older than `ageMax`, or
@@ -30,7 +30,7 @@ export function retentionFor(
   configured: Retention | undefined,
   segmentBytes: number,
 ): Retention | undefined {
-  if (application?.stateBytes === undefined || configured?.ageMax !== undefined) return configured;
+  if (stateBytesOf(application) === undefined || configured?.ageMax !== undefined) return configured;
   return { bytesMax: segmentBytes, snapshotBytes: segmentBytes, ...configured };
 }
 

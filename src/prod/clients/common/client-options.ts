@@ -72,6 +72,11 @@ export interface GetOptions extends ReadOptions {
 export interface QueryOptions extends CallOptions {
   /** Fail unless the log belongs to the program of this name. By default any program may answer. */
   readonly program?: string;
+  /**
+   * For how long to wait while the program answers `notYet`, which may be `Infinity`. `timeoutMs` begins after it. By
+   * default 0.
+   */
+  readonly waitMs?: number | undefined;
 }
 
 /** The options of `LogClient.tail`. */

@@ -51,7 +51,7 @@ import { PacedPieces } from "../common/paced-pieces.ts";
 import type { Reachability } from "../common/reachability.ts";
 import { TailIterator, withPromptClose } from "../common/tail-iterator.ts";
 import { type ClientHost, connectClient } from "./connect-client.ts";
-import { checkedQuery } from "./query-input.ts";
+import { checkedQuery, checkedWait } from "./query-input.ts";
 
 /** Limits on the appends that wait in one client or are in flight. */
 const pendingAppendsMax = 262_144;
@@ -206,17 +206,18 @@ export class LogClient {
 
   /**
    * Asks the log's program, which answers with `answerQuery` from a state that includes every command acknowledged
-   * before this call. It writes nothing.
+   * before this call. It writes nothing. With `waitMs`, it waits while the program answers `notYet`.
    * @param input any JSON value of up to 64 KiB.
    * @throws the program's Refusal; LogError `bad-configuration` if the log's program serves no queries.
    */
   async query<Answer = unknown>(input: unknown, given: QueryOptions = {}): Promise<Answer> {
-    checkedSignal(given, ["program"]);
-    const { program, ...options } = given;
+    checkedSignal(given, ["program", "waitMs"]);
+    const { program, waitMs = 0, ...options } = given;
+    const wait = checkedWait(waitMs);
     const query = checkedQuery(input, program);
     return jsonOutcome<Answer>(
       await this.call<Uint8Array>(options, (done, started) =>
-        started(this.client.query(query, this.readLimits(options), done)),
+        started(this.client.query(query, { ...this.readLimits(options), wait }, done)),
       ),
     );
   }

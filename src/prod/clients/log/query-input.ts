@@ -1,8 +1,10 @@
 import { LogError } from "../../../core/base/errors.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import { queryBytesMax } from "../../../core/commitlog/limits.ts";
 import { isProgramName, programNameRule } from "../../../core/commitlog/program-name.ts";
 import type { ProgramQuery } from "../../../core/commitlog/protocol.ts";
 import { jsonText, NotJson } from "../../../core/program/json-value.ts";
+import { shown } from "../common/client-input.ts";
 
 /** @throws LogError bad-configuration, entry-too-large. */
 export function checkedQuery(value: unknown, program: string | undefined): ProgramQuery {
@@ -11,6 +13,12 @@ export function checkedQuery(value: unknown, program: string | undefined): Progr
   const input = new TextEncoder().encode(queryText(value));
   if (input.length <= queryBytesMax) return { program: program ?? "", input };
   throw new LogError("entry-too-large", `the query has ${input.length} bytes; allowed: ${queryBytesMax}`);
+}
+
+/** @throws LogError bad-configuration. */
+export function checkedWait(waitMs: number): Micros {
+  if (typeof waitMs === "number" && waitMs >= 0) return Math.ceil(waitMs * millisecond);
+  throw new LogError("bad-configuration", `waitMs is ${shown(waitMs)}; it must be 0 or more`);
 }
 
 function queryText(value: unknown): string {

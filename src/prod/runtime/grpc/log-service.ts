@@ -48,6 +48,7 @@ interface GetRequest extends GroupRequest {
 
 interface QueryRequest extends GroupRequest {
   readonly input: Buffer;
+  readonly waitMs: number;
 }
 
 interface TailRequest extends GroupRequest {
@@ -171,15 +172,29 @@ export class LogService {
       const onEntry = connection.read(mapResult(done, messageOf), bytesOf);
       group.get(index, true, outcomes ? group.withRefusals(onEntry) : onEntry, connection.gate);
     }),
-    Query: this.unary<QueryRequest>((group, { input }, done, connection) => {
+    Query: this.unary<QueryRequest>((group, { input, waitMs }, done, connection, call) => {
       if (input.length > queryBytesMax)
         throw new LogError(
           "entry-too-large",
           `the query has ${input.length} bytes; allowed: ${queryBytesMax}`,
         );
-      const onAnswer = mapResult(done, ({ answer }: QueryResult) => ({ answer }));
+      const onAnswer = mapResult(done, ({ answer, isExpired }: QueryResult) => ({
+        answer,
+        notYet: isExpired,
+      }));
       const costOf = ({ answer }: QueryResult): number => queryCost(answer);
-      group.query({ program: "", input }, 0, connection.read(onAnswer, costOf), connection.gate);
+      const query = { program: "", input };
+      const cancel = group.query(
+        query,
+        waitMs * millisecond,
+        connection.read(onAnswer, costOf),
+        connection.gate,
+      );
+      if (waitMs === 0) return;
+      call.once("cancelled", () => {
+        this.turns.enter();
+        cancel();
+      });
     }),
     OpenSession: this.unary<GroupRequest>((group, _request, done) => {
       group.openSession(mapResult(done, (session) => ({ session })));

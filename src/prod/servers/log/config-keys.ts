@@ -283,7 +283,12 @@ const limitKeys: readonly ConfigKey[] = [
     [65_536, 1_024 * mebi],
     "Bytes of appends accepted and not yet acknowledged. Also limits one append.",
   ),
-  limit("tailsMax", "", [1, 1_048_576], "Concurrent tails (reads that follow the log)."),
+  limit(
+    "tailsMax",
+    "",
+    [1, 1_048_576],
+    "Concurrent tails (reads that follow the log). As many queries may wait.",
+  ),
   limit(
     "sessionsMax",
     "",

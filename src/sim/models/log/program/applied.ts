@@ -1,11 +1,13 @@
 import type { NodeId } from "../../../../core/base/brand.ts";
 import { sameBytes } from "../../../../core/base/bytes.ts";
-import type { Application, Command } from "../../../../core/commitlog/application.ts";
+import type { Application, Command, LeaderTime } from "../../../../core/commitlog/application.ts";
 import type { Report } from "../../../engine/checker.ts";
 import type { ReferenceCheck } from "./reference-check.ts";
+import type { WakeCheck } from "./wake-check.ts";
 
 /** A command that some node has applied, and its first outcome. */
 export interface AppliedCommand {
+  /** As the client has sent it, without the leader's stamp. */
   readonly body: Uint8Array;
   readonly outcome: Uint8Array;
   readonly by: NodeId;
@@ -27,6 +29,8 @@ export class AppliedCommands<P extends Application> {
   readonly running: Map<NodeId, Running<P>> = new Map();
   /** The first command that was applied by the current rules. */
   firstStrict: number | undefined;
+  /** What the clients have sent, by the bytes that a leader has made of it. */
+  private readonly unstamped = new Map<string, Uint8Array>();
   private readonly report: Report;
   private readonly reference: ReferenceCheck | undefined;
 
@@ -36,7 +40,7 @@ export class AppliedCommands<P extends Application> {
   }
 
   /** Wraps the program of a starting node, so that its commands are checked. */
-  watch(node: NodeId, program: P): Application {
+  watch(node: NodeId, program: P, wakes?: WakeCheck): Application {
     const running: Running<P> = { program, lastIndex: -1 };
     this.running.set(node, running);
     let isWriting = false;
@@ -61,8 +65,18 @@ export class AppliedCommands<P extends Application> {
       apply: (command) => {
         const outcome = this.applyAndCheck(node, program, command);
         running.lastIndex = command.index;
+        wakes?.applied(command.index, () => previewBytes(command.body));
         return outcome;
       },
+      attachLog: (log) =>
+        program.attachLog?.({
+          ...log,
+          wake: (key, count) => {
+            wakes?.woken(key);
+            log.wake(key, count);
+          },
+        }),
+      stampCommand: (body, time) => this.stamp(program, body, time),
       whyNotAppendable: (body) => {
         const why = program.whyNotAppendable?.(body);
         this.reference?.checkAppendable(body, why);
@@ -73,8 +87,15 @@ export class AppliedCommands<P extends Application> {
         const [head = new Uint8Array(0), ...own] = chunks;
         running.lastIndex = Number(new TextDecoder().decode(head));
         program.restore(own);
+        wakes?.restored();
       },
     };
+  }
+
+  private stamp(program: P, body: Uint8Array, time: LeaderTime): Uint8Array {
+    const stamped = program.stampCommand?.(body.slice(), time) ?? body;
+    if (!sameBytes(stamped, body)) this.unstamped.set(stamped.join(), body.slice());
+    return stamped;
   }
 
   private applyAndCheck(by: NodeId, program: P, command: Command): Uint8Array {
@@ -94,7 +115,8 @@ export class AppliedCommands<P extends Application> {
     const first = this.byIndex.get(command.index);
     const isLegacy = command.isLegacy === true;
     if (first === undefined) {
-      this.byIndex.set(command.index, { body, outcome, by, isLegacy });
+      const sent = this.unstamped.size === 0 ? body : (this.unstamped.get(body.join()) ?? body);
+      this.byIndex.set(command.index, { body: sent, outcome, by, isLegacy });
       if (!isLegacy) this.firstStrict ??= command.index;
       this.reference?.apply({ ...command, body }, outcome);
     } else if (first.isLegacy !== isLegacy)

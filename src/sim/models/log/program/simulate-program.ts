@@ -5,6 +5,7 @@ import { kibibyte, millisecond, second } from "../../../../core/base/units.ts";
 import { Client } from "../../../../core/client/client.ts";
 import { clientConfig } from "../../../../core/client/client-config.ts";
 import { type Application, noOutcome } from "../../../../core/commitlog/application.ts";
+import type { Random } from "../../../../core/io/random.ts";
 import { type CommandOf, decodeOutcome, encodeCommand } from "../../../../core/program/codec.ts";
 import { Refusal } from "../../../../core/program/json-outcome.ts";
 import { Program } from "../../../../core/program/program.ts";
@@ -17,6 +18,7 @@ import { droppingResponses } from "./dropped-responses.ts";
 import { ProgramUpgrade } from "./program-upgrade.ts";
 import { Projection } from "./projection.ts";
 import { type ProgramReference, ReferenceCheck } from "./reference-check.ts";
+import { WakeCheck } from "./wake-check.ts";
 
 const group: GroupId = groupId("program");
 const clients = 4;
@@ -32,6 +34,8 @@ export interface ProgramPlan<P extends Application> {
   readonly application: () => P;
   /** Returns a client's next command. `draw(n)` returns a seeded random integer from 0 to n - 1. */
   readonly command: (draw: (below: number) => number) => CommandOf<P>;
+  /** Returns the input of a query that may wait. The run fails if a command makes it answerable without waking it. */
+  readonly query?: (draw: (below: number) => number) => unknown;
   /** Returns what is wrong with the state, or undefined. Called repeatedly on every node. */
   readonly wrong?: (program: P) => string | undefined;
   /** Creates a model whose outcomes the program must match. Its snapshots are then tested continuously, too. */
@@ -113,10 +117,18 @@ class ProgramService<P extends Application> implements SimService {
         groups: [group],
         createNode: (spec, ports) =>
           coreNode({ ...spec, compatibleWith: this.upgrade?.boot(spec.node) }, ports, () =>
-            this.applied.watch(spec.node, plan.application()),
+            this.watch(spec.node, ports.random),
           ),
       },
     };
+  }
+
+  private watch(node: NodeId, random: Random): Application {
+    const { application, query } = this.plan;
+    const program = application();
+    let draws = 0;
+    const draw = (below: number): number => random.draw("query", draws++) % below;
+    return this.applied.watch(node, program, query && new WakeCheck(program, () => query(draw), this.world));
   }
 
   start(): void {

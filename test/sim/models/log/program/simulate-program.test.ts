@@ -1,5 +1,6 @@
 import { expect } from "chai";
-import type { Application } from "#core/commitlog/application";
+import { type Application, notYet } from "#core/commitlog/application";
+import { Program } from "#core/program/program";
 import type { RunViolation } from "#sim/engine/scenario";
 import { simulateProgram } from "#sim/models/log/program/simulate-program";
 import { runSeed } from "#sim/run-seed";
@@ -35,6 +36,31 @@ describe("a program in the simulator", () => {
     });
     expect(fragile?.checker).to.equal("program-fails");
     expect(fragile?.explanation).to.contain("RangeError: more than 150");
+  }).timeout(60_000);
+
+  it("gets the leader's time, and is caught when it does not wake a query", () => {
+    const violation = (wakes: boolean) => {
+      class Doors extends Program<{ door: string }, number> {
+        leaderTimeField = "now";
+        openedAt = this.map<number>("opened");
+        check = ({ door }) => ({ door });
+        execute({ door }) {
+          if (!this.openedAt.delete(door)) this.openedAt.set(door, this.leaderTime());
+          if (wakes) this.wakeQueries(door);
+          return this.leaderTime();
+        }
+        answerQuery = (door) => this.openedAt.get(door) ?? notYet(door, null);
+      }
+      const plan = {
+        application: () => new Doors(),
+        command: (draw) => ({ door: `d${draw(5)}` }),
+        query: (draw) => `d${draw(5)}`,
+      };
+      return runSeed(simulateProgram(plan, { name: "doors", summary: "doors", duration: 2 * second }), 1)
+        .violation;
+    };
+    expect(violation(true)).to.equal(undefined);
+    expect(violation(false)?.checker).to.equal("woken-queries");
   }).timeout(60_000);
 
   it("passes when it is deterministic", () => {
