@@ -3,8 +3,8 @@ import { expect } from "chai";
 import { redis, simulate } from "../../dist/simulate/simulate.js";
 import converse, { expected } from "../simulate/packages/redis-sessions.js";
 import { isFull } from "../simulate/support/scale.js";
+import { withRealRedis } from "../support/real-redis.js";
 import sendGeneratedCommands from "./redis/generated-commands.js";
-import { withRealRedis } from "./redis/real-server.js";
 
 const defaults = { root: fileURLToPath(new URL(".", import.meta.url)), shrink: false, regressions: false };
 

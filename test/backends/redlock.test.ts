@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 import { redis, simulate } from "../../dist/simulate/simulate.js";
-import { withRealRedis } from "./redis/real-server.js";
+import { withRealRedis } from "../support/real-redis.js";
 
 const root = fileURLToPath(new URL(".", import.meta.url));
 const entry = `${root}redis/redlock-worker.js`;

@@ -174,7 +174,7 @@ function deduplicate(
   }
   const next = keepLastIfActive === true && holder?.state === "active" ? given : claim.next;
   put({ jobId: claim.jobId, rank: replace === true ? claim.rank : rank, next });
-  announce(claim.jobId, given.id);
+  if (replace !== true) announce(claim.jobId, given.id);
   return claim.jobId;
 }
 

@@ -53,12 +53,18 @@ export function unlink(parent: Job, child: Job): boolean {
   return isAwaited(parent, addressOf(child)) && forget(parent, child);
 }
 
-/** Lets a parent run once it awaits no child. @param isEarly lets it run at once. */
+/** Lets a parent run once it awaits no child, before other waiting jobs. @param isEarly lets it run at once. */
 export function release(execution: Execution, parent: Job, isEarly = false): void {
   if (parent.state !== "waiting-children" || (!isEarly && hasChildren(parent, "unprocessed"))) return;
-  if (parent.delay > 0 && parent.deferredFailure === undefined)
-    execution.postpone(parent, execution.now + parent.delay);
-  else execution.enqueue(parent, "waiting-children");
+  if (parent.delay > 0) execution.postpone(parent, execution.now + parent.delay);
+  else execution.enqueue(parent, "waiting-children", parent.priority <= 0);
+}
+
+/** Lets a parent run whose last child was taken away. As with Redis, it goes first, whatever its delay and priority. */
+export function releaseOrphaned(execution: Execution, parent: Job, isAnnounced: boolean): void {
+  if (parent.state !== "waiting-children" || hasChildren(parent, "unprocessed")) return;
+  execution.store.place(parent, "waiting", 0, true);
+  if (isAnnounced) execution.announce(parent, "waiting", "prev", "waiting-children");
 }
 
 /** Tells its parent that a job is finished. */

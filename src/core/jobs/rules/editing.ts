@@ -1,6 +1,6 @@
 import { Denial, type WriteArgument } from "../format/calls.ts";
 import { type Job, partRank } from "../state/records.ts";
-import { firstPart, keyOf, link, parentOf, release, unlink } from "./dependencies.ts";
+import { firstPart, keyOf, link, parentOf, releaseOrphaned, unlink } from "./dependencies.ts";
 import type { Execution } from "./execution.ts";
 import { scan } from "./removal.ts";
 
@@ -13,8 +13,8 @@ function reviveJob(execution: Execution, job: Job, atFront: boolean): void {
   const { payloads } = execution.store;
   job.finishedOn = undefined;
   job.processedOn = undefined;
-  job.failedReason = payloads.replace(job.failedReason, undefined);
-  job.returnvalue = payloads.replace(job.returnvalue, undefined);
+  if (job.state === "failed") job.failedReason = payloads.replace(job.failedReason, undefined);
+  else job.returnvalue = payloads.replace(job.returnvalue, undefined);
   execution.enqueue(job, job.state, atFront);
   const parent = parentOf(execution, job);
   if (parent !== undefined) link(execution, parent, job, "unprocessed");
@@ -43,7 +43,7 @@ export function requeue(
   const next = scan(execution, { queue, state, after: undefined }, (job) => {
     if (job.rank > upTo) return false;
     if (moved++ >= count) return "later";
-    if (state === "delayed") execution.promote(job);
+    if (state === "delayed") execution.enqueue(job, state);
     else reviveJob(execution, job, false);
     return true;
   });
@@ -141,6 +141,6 @@ export function disown(
   if (parent === undefined) throw new Denial("no-parent");
   if (!unlink(parent, job)) return false;
   job.parent = undefined;
-  release(execution, parent);
+  releaseOrphaned(execution, parent, true);
   return true;
 }

@@ -169,8 +169,8 @@ export class Execution extends Answers {
     this.enqueue(job, "delayed");
   }
 
-  awaitChildren(job: Job): void {
+  awaitChildren(job: Job, ...fields: Text[]): void {
     this.store.place(job, "waiting-children", this.now);
-    this.announce(job, "waiting-children");
+    this.announce(job, "waiting-children", ...fields);
   }
 }

@@ -10,7 +10,7 @@ import { flowStepsMax } from "../format/limits.ts";
 import type { ChildKind } from "../format/queries.ts";
 import { lowest } from "../state/ranked-set.ts";
 import { type Job, type Part, partRank } from "../state/records.ts";
-import { forget, hasChildren, parentOf, release, unlink } from "./dependencies.ts";
+import { forget, hasChildren, parentOf, releaseOrphaned, unlink } from "./dependencies.ts";
 import { bytesOf, type Execution } from "./execution.ts";
 
 export const scheduledJobId = (schedulerId: string, due: number): string => `repeat:${schedulerId}:${due}`;
@@ -40,7 +40,7 @@ export function drop(execution: Execution, first: Job, rule: ParentRule = "relea
     if (parent === undefined || !unlink(parent, job) || rule === "stay" || hasChildren(parent, "unprocessed"))
       return;
     const cascades = rule === "cascade" && parent.queue === queue && parent.state === "waiting-children";
-    if (!cascades || depth >= flowStepsMax) return release(execution, parent);
+    if (!cascades || depth >= flowStepsMax) return releaseOrphaned(execution, parent, rule === "release");
     job = parent;
   }
 }

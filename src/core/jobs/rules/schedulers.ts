@@ -15,6 +15,11 @@ function nextSlot(from: number, every: number, now: number): number {
   return from + every * Math.max(1, Math.ceil((now - from) / every));
 }
 
+/** A run that would be in the past is skipped. */
+function nextRun({ rank, offset }: Scheduler, every: number, now: number): number {
+  return rank + every >= now ? rank + every : nextSlot(offset % every, every, now);
+}
+
 /** Stores a scheduler, and adds its job. @returns the job's delay. */
 function addRun(
   execution: Execution,
@@ -44,17 +49,20 @@ export function schedule(execution: Execution, name: string, call: NewScheduler)
   const queue = execution.queue(name);
   const old = queue.schedulers.get(id);
   const latest = old && store.find(name, scheduledJobId(id, old.rank));
-  const replaced =
-    latest !== undefined && ["waiting", "prioritized", "delayed"].includes(latest.state) ? latest : undefined;
+  // As with Redis, a run that only a pause holds back is kept.
+  const replaceable = queue.isPaused ? ["prioritized", "delayed"] : ["waiting", "prioritized", "delayed"];
+  const replaced = latest !== undefined && replaceable.includes(latest.state) ? latest : undefined;
   const isTaken = (due: number): boolean =>
     ![undefined, replaced].includes(queue.jobs.get(scheduledJobId(id, due)));
   let { due = now, offset = 0 } = call;
   if (every !== undefined) {
-    if (old?.every === every) due = replaced === undefined ? nextSlot(old.rank, every, now) : old.rank;
+    if (old?.every === every) due = replaced === undefined ? nextRun(old, every, now) : old.rank;
     else if (offset > 0 && startDate === undefined) due = nextSlot(offset, every, now + 1);
     else due = Math.max(now, startDate ?? 0);
-    offset ||= due % every;
   }
+  offset ||= old?.offset ?? (every === undefined ? 0 : due % every);
+  // The run for that time was promoted, and has started early.
+  if (isTaken(due) && old !== undefined && replaced !== undefined && every === undefined) due = old.rank;
   if (isTaken(due)) {
     if (every === undefined) throw new Denial("slot-taken");
     due += every;
@@ -84,8 +92,7 @@ export function advance(execution: Execution, name: string, call: WriteArgument<
   const scheduler = queue?.schedulers.get(call.id);
   if (queue === undefined || scheduler === undefined) return null;
   if (call.producerId !== scheduledJobId(call.id, scheduler.rank)) return null;
-  const due =
-    scheduler.every === undefined ? (call.due ?? now) : nextSlot(scheduler.rank, scheduler.every, now);
+  const due = scheduler.every === undefined ? (call.due ?? now) : nextRun(scheduler, scheduler.every, now);
   const known = queue.jobs.get(scheduledJobId(call.id, due));
   if (known !== undefined) {
     execution.announce(known, "duplicated");

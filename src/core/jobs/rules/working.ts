@@ -16,7 +16,7 @@ import type { Queue } from "../state/queue.ts";
 import { highest } from "../state/ranked-set.ts";
 import type { Job } from "../state/records.ts";
 import { endClaim } from "./adding.ts";
-import { hasChildren, isAwaited, notifyParent, parentOf, release, unlink } from "./dependencies.ts";
+import { hasChildren, isAwaited, notifyParent, parentOf, releaseOrphaned, unlink } from "./dependencies.ts";
 import { bytesOf, type Execution, rowBytesOf } from "./execution.ts";
 import { scan } from "./removal.ts";
 
@@ -109,12 +109,13 @@ export function finish(execution: Execution, name: string, call: Finish): WriteR
   const { queue } = job;
   job.attemptsMade += 1;
   job.finishedOn = now;
-  job.deferredFailure = undefined;
+  if (state === "failed") job.deferredFailure = undefined;
   recordFailure(execution, job, call);
   if (state === "completed")
     job.returnvalue = store.payloads.replace(job.returnvalue, execution.text(call.returnvalue));
   store.place(job, state, now);
   if (job.parent !== undefined) notifyParent(execution, job);
+  if (call.keep !== undefined) prune(execution, job, call.keep);
   if (state === "completed")
     execution.announce(job, state, "returnvalue", job.returnvalue ?? "null", "prev", "active");
   else execution.announce(job, state, "failedReason", job.failedReason ?? "", "prev", "active");
@@ -122,7 +123,6 @@ export function finish(execution: Execution, name: string, call: Finish): WriteR
     execution.announce(job, "retries-exhausted", "attemptsMade", String(job.attemptsMade));
   if (job.deduplicationId !== undefined) endClaim(execution, job);
   if (call.metricPoints !== undefined) count(execution, queue, call);
-  if (call.keep !== undefined) prune(execution, job, call.keep);
   const next = taker && take(execution, name, taker);
   const { waiting, prioritized, active } = queue.lists;
   if (
@@ -140,7 +140,7 @@ function prune(execution: Execution, job: Job, { count = -1, ageMs = highest, li
   const forget = (finished: Job): void => {
     store.delete(store.edit(finished));
     const parent = parentOf(execution, finished);
-    if (parent !== undefined && unlink(parent, finished)) release(execution, parent);
+    if (parent !== undefined && unlink(parent, finished)) releaseOrphaned(execution, parent, true);
   };
   if (count === 0) return forget(job);
   const list = job.queue.lists[job.state];
@@ -200,7 +200,7 @@ export function awaitChildren(
   if (hasChildren(job, "failed")) throw new Denial("failed-children");
   if (!(call.child === undefined ? hasChildren(job, "unprocessed") : isAwaited(job, call.child)))
     return false;
-  execution.awaitChildren(heldJob(execution, queue, call));
+  execution.awaitChildren(heldJob(execution, queue, call), "prev", "active");
   return true;
 }
 
@@ -233,7 +233,9 @@ export function sweep(
     const isRepeated =
       job.schedulerId !== undefined && job.queue.schedulers.get(job.schedulerId) !== undefined;
     if (job.stalledCounter > stallsMax && !isRepeated) job.deferredFailure = reason;
-    execution.enqueue(job, "active", true);
+    // It has had its turn, so it goes first, whatever its priority.
+    execution.store.place(job, "waiting", 0, true);
+    execution.announce(job, "waiting", "prev", "active");
     execution.announce(job, "stalled");
     ids.push(job.id);
     return true;

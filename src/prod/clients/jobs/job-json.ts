@@ -74,7 +74,10 @@ export function jobJsonOf(row: JobRow, texts: Texts): JobJson {
   const { id, parent, schedulerId } = row;
   const opts: JobsOptions = JSON.parse(text(row.opts) ?? "{}");
   // With a period, only the program knows when a scheduler's job is due.
-  if (schedulerId !== undefined && opts.delay === null) Object.assign(opts, { jobId: id, delay: row.delay });
+  if (schedulerId !== undefined && "repeat" in opts && opts.delay === undefined) {
+    const due = Number(id.slice(id.lastIndexOf(":") + 1));
+    Object.assign(opts, { jobId: id, delay: Math.max(0, due - row.timestamp) });
+  }
   const json = {
     id,
     name: text(row.name) ?? "",

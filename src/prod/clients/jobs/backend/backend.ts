@@ -27,6 +27,7 @@ class Backend extends WorkingBackend implements IQueueBackend {
   private readonly role: Role;
   private readonly ready: Promise<void>;
   private attendee: Attendee | undefined;
+  private listed: Promise<void> | undefined;
   /** A listener receives the events after this position, unless it names another. */
   private start: Cursor = [0, 0];
 
@@ -40,9 +41,10 @@ class Backend extends WorkingBackend implements IQueueBackend {
 
   private async open(): Promise<void> {
     const { name } = this.options;
-    if (this.role === "listener") this.start = (await this.read("queue", {})).lastEvent;
     if (this.role === "worker")
-      await this.setName(this.clientName(name ? `:w:${name.slice(0, labelMax)}` : ""));
+      void this.setName(this.clientName(name ? `:w:${name.slice(0, labelMax)}` : ""));
+    if (this.role === "listener") this.start = (await this.read("queue", {})).lastEvent;
+    await this.listed;
   }
 
   get closing(): Promise<void> | undefined {
@@ -59,7 +61,8 @@ class Backend extends WorkingBackend implements IQueueBackend {
     if (this.attendee !== undefined) void link.leave(this.attendee);
     const onOutage = (error: Error): void => void this.emit("error", error);
     this.attendee = { queue: this.qualifiedName, name: name.replace(/\s/g, "_"), onOutage };
-    await this.connection.track(link.attend(this.attendee)).catch(() => undefined);
+    this.listed = this.connection.track(link.attend(this.attendee)).catch(() => undefined);
+    await this.listed;
   }
 
   forQueue(name: string, prefix: string = this.prefix): IQueueBackend {

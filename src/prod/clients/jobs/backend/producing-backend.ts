@@ -325,7 +325,10 @@ function iterationOf(id: string, due: number | undefined, opts: JobsOptions, tex
   return {
     id: String(id),
     due: numberOf(due),
-    opts: texts.of(JSON.stringify(opts)),
+    // BullMQ leaves null and NaN in the options that it cannot compute.
+    opts: texts.of(
+      JSON.stringify(opts, (_, value) => (Number.isNaN(value) ? undefined : (value ?? undefined))),
+    ),
     priority: numberOf(opts.priority),
     lifo: opts.lifo ? true : undefined,
   };

@@ -25,6 +25,7 @@ const stalledReason = "job stalled more than allowable limit";
 export class WorkingBackend extends ProducingBackend {
   /** In seconds. */
   readonly minimumBlockTimeout = 0.001;
+  readonly maximumBlockTimeout = 10;
   /** When the next delayed job is due, as far as the worker knows. */
   private due: number | undefined;
 
@@ -117,7 +118,7 @@ export class WorkingBackend extends ProducingBackend {
     delay: number,
     token = "0",
     { skipAttempt, fieldsToUpdate, fetchNext }: MoveToDelayedOpts = {},
-  ): Promise<Delivery | undefined> {
+  ): Promise<Delivery | []> {
     const texts = new CallTexts();
     const timing = { from: Number(from), delay: Number(delay), isAttempt: !skipAttempt };
     const argument = {
@@ -130,7 +131,11 @@ export class WorkingBackend extends ProducingBackend {
     return this.connection.write(
       { name: "postpone", queue: this.qualifiedName, argument, texts },
       { command: "moveToDelayed", jobId, state: "active" },
-      (next, itsTexts) => (next === null ? undefined : this.deliveryOf(next, itsTexts)),
+      (next, itsTexts) => {
+        // BullMQ expects no more than a job here, and forgets when the next is due.
+        if (next !== null) this.due = undefined;
+        return next?.job === undefined ? [] : this.deliveryOf(next, itsTexts);
+      },
     );
   }
 

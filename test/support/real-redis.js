@@ -5,9 +5,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 
-const installed = fileURLToPath(new URL("../../../.cache/redis/bin/redis-server", import.meta.url));
+const installed = fileURLToPath(new URL("../../.cache/redis/bin/redis-server", import.meta.url));
 
-/** Runs a private Redis 8 on a Unix socket while `use` runs. It comes from `.ci/install --release`, or the PATH. */
+/** Runs a private Redis 8 on a Unix socket while `use` runs. It comes from `.ci/install`, or the PATH. */
 export async function withRealRedis(use) {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-redis-"));
   const socket = path.join(directory, "socket");
