@@ -67,7 +67,13 @@ async function writePage(
   const file = openForWriting("--report", args.page ?? "");
   const text = page({
     ...others,
-    run: { result, moments: story.remembered, course: story.course, histories: run.histories },
+    run: {
+      result,
+      moments: story.remembered,
+      course: story.course,
+      histories: run.histories,
+      summary: story.summary(result, run.histories),
+    },
     nodes: run.cluster.machines,
     summary: scenarioOf(args.simulation.scenario, seed, nodes).summary,
     command: replayCommand(args.plan, seed, args.replayFile),

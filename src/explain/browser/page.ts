@@ -2,6 +2,8 @@
 
 const all = (selector: string): readonly Element[] => [...document.querySelectorAll(selector)];
 
+const search = document.querySelector<HTMLInputElement>("#search");
+
 /** Highlights an event wherever it appears: in the lanes and in the list. */
 function mark(id: string | null, name: string): void {
   for (const one of all(`.${name}`)) one.classList.remove(name);
@@ -15,18 +17,26 @@ document.addEventListener("pointerover", ({ target }) =>
   mark(eventOf(target)?.getAttribute("data-e") ?? null, "hovered"),
 );
 
+function unpin(): void {
+  for (const old of all(".changed")) old.remove();
+  mark(null, "pinned");
+}
+
 /** A click pins an event and shows what changed on its node. A second click unpins it. */
 function pin(target: EventTarget | null): void {
   const event = target instanceof Element ? target.closest("[data-e], .step") : null;
   if (event === null) return;
   const again = event.classList.contains("pinned");
-  for (const old of all(".changed")) old.remove();
-  mark(null, "pinned");
+  unpin();
   if (again) return;
   const id = event.getAttribute("data-e");
   mark(id, "pinned");
   event.classList.add("pinned");
   const line = id === null ? null : document.querySelector(`#events [data-e="${id}"]`);
+  if (line?.hasAttribute("hidden") && search !== null) {
+    search.value = "";
+    filter(search.value);
+  }
   const changed = (line ?? event).getAttribute("data-changed") ?? "";
   const details = document.createElement(line === null ? "p" : "div");
   details.className = "changed";
@@ -42,9 +52,8 @@ document.addEventListener("keydown", (event) => {
   if (event.target.matches("[data-e], .step")) pin(event.target);
 });
 
-const search = document.querySelector<HTMLInputElement>("#search");
-search?.addEventListener("input", () => {
-  const words = search.value.toLowerCase().split(/\s+/);
+function filter(query: string): void {
+  const words = query.toLowerCase().split(/\s+/);
   let found = 0;
   for (const line of all("#events > li")) {
     const text = (line.textContent ?? "").toLowerCase();
@@ -53,8 +62,11 @@ search?.addEventListener("input", () => {
     if (fits) found += 1;
   }
   const count = document.querySelector("#found");
-  if (count !== null) count.textContent = search.value === "" ? "" : `${found} found`;
-});
+  if (count !== null) count.textContent = query === "" ? "" : `${found} found`;
+  if (document.querySelector("#events > .pinned[hidden]") !== null) unpin();
+}
+
+search?.addEventListener("input", () => filter(search.value));
 
 document.querySelector("#copy")?.addEventListener("click", ({ target }) => {
   void navigator.clipboard?.writeText(document.querySelector("#command")?.textContent ?? "");

@@ -1,4 +1,5 @@
-import type { TraceKind } from "../../core/io/trace.ts";
+import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
+import { nounOf } from "../story/fault-summary.ts";
 import { concerns } from "../story/object-events.ts";
 import { type Moment, sentencesOf } from "../story/sentences.ts";
 import { isCause } from "../story/steps.ts";
@@ -13,6 +14,8 @@ export interface Listed {
   readonly kind: string;
   readonly fault: boolean;
   readonly text: string;
+  /** A term under which readers look for it, and which its text lacks. */
+  readonly label?: string | undefined;
   /** What it changed on its node. */
   readonly changed: string;
 }
@@ -61,8 +64,18 @@ export function listedEvents(
     kind: event.kind === "fault" ? event.fault : event.kind,
     fault: isCause(event),
     text,
+    label: labelOf(event, text),
     changed: several ? "" : (changes.get(event) ?? []).join("; "),
   }));
+}
+
+function labelOf(event: TraceEvent, text: string): string | undefined {
+  const isElection =
+    event.kind === "vote" ||
+    event.kind === "vote-refused" ||
+    (event.kind === "role" && event.role !== "follower");
+  const label = isElection ? "election" : event.kind === "fault" ? nounOf(event) : undefined;
+  return label === undefined || text.includes(label) ? undefined : label;
 }
 
 /** Every new cluster begins with these state changes. */
@@ -80,7 +93,7 @@ export function eventList(events: readonly Listed[]): string {
     const whole = bytes < bytesMax;
     const line = whole
       ? fullLine(listed)
-      : `<li data-e="${listed.id}"><time>${seconds(listed.at)}</time> ${escaped(`${listed.node} ${listed.kind}`)}</li>`;
+      : `<li data-e="${listed.id}"><time>${seconds(listed.at)}</time> ${escaped(`${listed.node} ${listed.kind}`)}${labelText(listed)}</li>`;
     if (bytes + line.length > 2 * bytesMax) {
       left += 1;
       continue;
@@ -97,7 +110,10 @@ export function eventList(events: readonly Listed[]): string {
   return `${short + left === 0 ? "" : `<p class="note">${notes.join("")}</p>`}<ol id="events">${lines.reverse().join("\n")}</ol>`;
 }
 
-function fullLine({ id, at, text, changed, fault }: Listed): string {
+const labelText = ({ label }: Listed): string => (label === undefined ? "" : ` <small>${label}</small>`);
+
+function fullLine(listed: Listed): string {
+  const { id, at, text, changed, fault } = listed;
   const change = changed === "" ? "" : ` data-changed="${escaped(changed)}"`;
-  return `<li data-e="${id}"${change}${fault ? ' class="fault"' : ""} tabindex="0"><time>${seconds(at)}</time> ${escaped(text)}</li>`;
+  return `<li data-e="${id}"${change}${fault ? ' class="fault"' : ""} tabindex="0"><time>${seconds(at)}</time> ${escaped(text)}${labelText(listed)}</li>`;
 }

@@ -2,20 +2,21 @@ import type { History } from "../../sim/engine/history.ts";
 import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
 import { happened } from "../story/failure.ts";
 import { focusOf } from "../story/focus.ts";
-import { count } from "../story/lines.ts";
+import { count, took } from "../story/lines.ts";
 import { objectsOf } from "../story/object-events.ts";
 import { propertyOf } from "../story/properties.ts";
 import type { RunTimeline } from "../story/run-timeline.ts";
 import type { Moment } from "../story/sentences.ts";
-import { longerThan, stallsOf } from "../story/stalls.ts";
+import { lengthOf } from "../story/stalls.ts";
 import { omittedText, stepsOf, withoutText } from "../story/steps.ts";
+import type { RunSummary } from "../story/story.ts";
 import { diagram } from "./diagram.ts";
 import { commandField, htmlDocument, searchField, settingsRows } from "./document.ts";
 import { eventList, listedEvents } from "./events.ts";
 import { lanes } from "./lanes.ts";
 import type { CapturedMessage } from "./messages.ts";
 import { NodeStateHistory } from "./node-states.ts";
-import { escaped } from "./text.ts";
+import { escaped, seconds } from "./text.ts";
 
 /** A run as its listener observed it. */
 export interface ObservedRun {
@@ -23,6 +24,7 @@ export interface ObservedRun {
   readonly moments: readonly Moment[];
   readonly course: RunTimeline;
   readonly histories: readonly History[];
+  readonly summary: RunSummary;
 }
 
 /** The same failure after shrinking. */
@@ -49,8 +51,6 @@ export interface PageOptions {
   readonly seeds?: { readonly failed: number; readonly of: number } | undefined;
 }
 
-const stallMin = 100_000;
-
 /** One self-contained HTML file: first the violation, then its cause, then the whole run. */
 export function page(options: PageOptions): string {
   const { run, short, summary, command, nodes, seeds } = options;
@@ -61,7 +61,7 @@ export function page(options: PageOptions): string {
     groups.length > 1,
     result.violation && objectsOf(result.violation, moments),
   );
-  const standstills = longerThan(histories.flatMap(stallsOf), stallMin);
+  const standstills = run.summary.stalls;
   const title = `${result.scenario}, seed ${result.seed}`;
   const of = seeds === undefined ? "" : ` ${count(seeds.failed, "seed")} of ${seeds.of} failed.`;
   const overview = lanes({ nodes, groups, course, standstills, events, until: result.simulatedMicros });
@@ -71,8 +71,9 @@ export function page(options: PageOptions): string {
 ${commandField(command)}
 ${short === undefined ? "" : story(short)}
 ${overview === "" ? "" : `<h2>The whole run</h2><div class="wide">${overview}</div>`}
+${faultsAndStalls(run.summary, groups.length > 1)}
 ${events.length === 0 ? "" : `<h2>Events</h2>${searchField}${eventList(events)}`}
-${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}`;
+${changed === "" ? "" : `<h2>Settings</h2><div class="wide"><table>${changed}</table></div>`}`;
   return htmlDocument(title, body);
 }
 
@@ -83,6 +84,16 @@ function headline(violation: RunViolation | undefined, acked: number): string {
   const { sentence } = propertyOf(violation);
   const what = happened(violation, focusOf(violation, []));
   return `<h1><b>Violated:</b> ${escaped(sentence)}</h1><p>${escaped(what)}</p>`;
+}
+
+function faultsAndStalls({ faults, stalled, stalls }: RunSummary, several: boolean): string {
+  const rows = stalls.map((stall) => {
+    const why = `${several ? `${stall.group}: ` : ""}${stall.why}`;
+    return `<tr><td><time>${seconds(stall.from)} s</time></td><td>${took(lengthOf(stall))}</td><td>${escaped(why)}</td></tr>`;
+  });
+  return `<h2>Faults and stalls</h2><p>Faults: ${escaped(faults)}.</p>
+${stalled === undefined ? "" : `<p>${stalled}</p>`}
+${rows.length === 0 ? "" : `<div id="stalls"><table>${rows.join("\n")}</table></div>`}`;
 }
 
 /** The failure step by step. */

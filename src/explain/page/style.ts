@@ -5,7 +5,7 @@ export const style = `
 @media(prefers-color-scheme:dark){:root{--ink:#e5e9ef;--soft:#95a1b1;--line:#303a46;--ground:#0f141a;--sheet:#161b22;--card:#161b22;--bad:#ff7b72;--good:#56d364;
 --leads:#2f6ca8;--down:#8b95a3;--frozen:#8468bd;--apart:#b9781c;--unfit:#a34873;--full:#7d6b34;--readonly:#5e6975;--still:#7a2f2f;--mark:#4d4214}}
 *{box-sizing:border-box}
-body{margin:0 auto;padding:24px clamp(12px,4vw,40px) 60px;max-width:1180px;font:15px/1.5 system-ui,sans-serif;color:var(--ink);background:var(--ground)}
+body{margin:0 auto;padding:24px clamp(12px,4vw,40px) 60px;max-width:1180px;font:15px/1.5 system-ui,sans-serif;color:var(--ink);background:var(--ground);overflow-wrap:break-word}
 h1{font-size:22px;line-height:1.35;margin:0 0 6px;text-wrap:balance}h1 b{color:var(--bad)}h1 b.good{color:var(--good)}
 h2{font-size:16px;margin:34px 0 10px}
 p{margin:6px 0}.soft,.note,.legend{color:var(--soft);font-size:13px}
@@ -27,5 +27,7 @@ svg.story{display:block}.step{cursor:pointer}.step:focus,.step:hover{outline:non
 #events li{padding:2px 12px 2px 86px;text-indent:-74px;cursor:pointer}#events li.hovered{background:var(--card)}#events li.pinned{background:var(--mark)}
 #events .fault{color:var(--bad)}time{display:inline-block;min-width:74px;text-indent:0;color:var(--soft);font-variant-numeric:tabular-nums}
 .changed{color:var(--ink);padding:2px 0 6px;text-indent:0}p.changed{padding:8px 12px;background:var(--mark)}
+#events small{color:var(--soft);margin-left:6px;white-space:nowrap}
+#stalls{max-height:320px;overflow:auto}#stalls td{font-family:inherit;font-variant-numeric:tabular-nums}#stalls td:not(:last-child){white-space:nowrap;text-align:right}#stalls time{min-width:0}
 table{border-collapse:collapse;font-size:13px}td{padding:2px 18px 2px 0;vertical-align:top}td:first-child{font-family:ui-monospace,monospace}
 `;

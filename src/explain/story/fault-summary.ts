@@ -5,7 +5,7 @@ import type { Moment } from "./sentences.ts";
 /**
  * The noun under which a fault is counted. Undefined for events that end a fault or are counted elsewhere.
  */
-function nounOf({ fault, detail }: FaultEvent): string | undefined {
+export function nounOf({ fault, detail }: FaultEvent): string | undefined {
   if (fault === "crash") return { kill: "crash", power: "power loss" }[detail] ?? "restart";
   if (fault === "slow-disk") return detail === "1" ? undefined : "slow disk";
   return nouns[fault];

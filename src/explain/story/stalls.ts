@@ -1,5 +1,5 @@
 import type { GroupId } from "../../core/base/brand.ts";
-import { type Micros, millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { AppendOperation, History } from "../../sim/engine/history.ts";
 
 /** An interval in which clients waited for appends and none was acknowledged. */
@@ -9,11 +9,15 @@ export interface Stall {
   readonly to: Micros;
 }
 
+/** Every new cluster elects a leader first. Only a longer wait for its first acknowledgement is a stall. */
+const firstElectionMax: Micros = second;
+
 /**
- * All gaps between two acknowledgements of one group, as clients saw them. Idle time does not count: a stall
+ * All times in which one group acknowledged nothing, as clients saw them. Idle time does not count: a stall
  * begins only once a client is waiting.
+ * @param until the end of the run.
  */
-export function stallsOf({ group, operations }: History): Stall[] {
+export function stallsOf({ group, operations }: History, until: Micros): Stall[] {
   const appends = operations.filter((operation): operation is AppendOperation => operation.kind === "append");
   const acknowledged = appends
     .filter(({ outcome }) => outcome === "ok")
@@ -31,9 +35,23 @@ export function stallsOf({ group, operations }: History): Stall[] {
     const from = Math.max(waitsSince, before);
     if (to > from) found.push({ group, from, to });
   }
-  return found.reverse();
+  const [began, first, last] = [appends[0]?.invokedAt, acknowledged[0], acknowledged.at(-1)];
+  if (began !== undefined && first !== undefined && first.returnedAt - began > firstElectionMax)
+    found.push({ group, from: began, to: first.returnedAt });
+  found.reverse();
+  const unanswered = appends.filter(
+    ({ invokedAt, outcome }) => outcome !== "ok" && invokedAt >= (last?.returnedAt ?? 0),
+  );
+  const from = unanswered[0]?.invokedAt ?? until;
+  const to = unanswered.reduce(
+    (end, { returnedAt, refusal }) => Math.max(end, Math.min(until, refusal?.at ?? returnedAt)),
+    from,
+  );
+  return to > from ? [...found, { group, from, to }] : found;
 }
 
+/** Clients hardly notice a shorter wait. */
+export const stallMin: Micros = 100 * millisecond;
 const sameWithin: Micros = 10 * millisecond;
 
 /** The long stalls. Two that are separated by only a brief success are merged. */

@@ -1,4 +1,4 @@
-import { type Micros, millisecond } from "../../core/base/units.ts";
+import type { Micros } from "../../core/base/units.ts";
 import type { ServiceEvent, TraceEvent } from "../../core/io/trace.ts";
 import type { History } from "../../sim/engine/history.ts";
 import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
@@ -12,7 +12,7 @@ import { count, timeHead, together, took, wrapped } from "./lines.ts";
 import { RecentEvents } from "./recent-events.ts";
 import { RunTimeline } from "./run-timeline.ts";
 import { type Moment, sentencesOf } from "./sentences.ts";
-import { lengthOf, longerThan, type Stall, stallAt, stallsOf } from "./stalls.ts";
+import { lengthOf, longerThan, type Stall, stallAt, stallMin, stallsOf } from "./stalls.ts";
 import { type Steps, stepsOf } from "./steps.ts";
 import { timelineLines } from "./timeline.ts";
 
@@ -23,10 +23,16 @@ const momentLinesMax = 22;
 /** The line budgets for the longest stalls, and for the list of the others. */
 const longestLinesMax = 15;
 const othersLinesMax = 3;
-/** Clients hardly notice a shorter wait. */
-const stallMin: Micros = 100 * millisecond;
 /** Every new cluster begins with these state changes. */
 const adopting = /adopted/;
+
+/** The faults and the stalls of a whole run. */
+export interface RunSummary {
+  readonly faults: string;
+  /** The sentence that introduces the stalls. Undefined if no appends are recorded. */
+  readonly stalled: string | undefined;
+  readonly stalls: readonly (Stall & { readonly why: string })[];
+}
 
 /** Listens to a run and reports it on one screen: leaders, faults, and how long appends stalled. */
 export class Story {
@@ -88,7 +94,7 @@ export class Story {
   }
 
   lines({ nodes, simulatedMicros }: RunResult, histories: readonly History[]): string[] {
-    const stalls = histories.flatMap(stallsOf);
+    const stalls = histories.flatMap((history) => stallsOf(history, simulatedMicros));
     const groups = [...new Set(this.course.leaderships.map(({ group }) => group))].sort();
     const described = this.momentLines(stalls, groups.length > 1);
     if (described.length <= momentLinesMax) return described;
@@ -96,10 +102,7 @@ export class Story {
     // A service without a Raft group has no leaders to show.
     if (groups.length === 0) return faultLines;
     const long = longerThan(stalls, stallMin).sort((a, b) => a.from - b.from);
-    // The clients of a service keep no history of appends, so their stalls are unknown.
-    const groupsWithHistory = histories
-      .filter(({ operations }) => operations.some(({ kind }) => kind === "append"))
-      .map(({ group }) => group);
+    const groupsWithHistory = withAppends(histories).map(({ group }) => group);
     return [
       ...timelineLines({
         course: this.course,
@@ -115,6 +118,20 @@ export class Story {
         ? []
         : ["", ...this.stallLines(long, { nodes, several: groups.length > 1 })]),
     ];
+  }
+
+  /** The summary that `lines` gives of a long run, with the cause of every stall. */
+  summary({ nodes, simulatedMicros }: RunResult, histories: readonly History[]): RunSummary {
+    const all = histories.flatMap((history) => stallsOf(history, simulatedMicros));
+    const long = longerThan(all, stallMin).sort((a, b) => a.from - b.from);
+    return {
+      faults: faultSummary(this.moments) || "none",
+      stalled: withAppends(histories).length === 0 ? undefined : stalledText(long),
+      stalls: long.map((stall) => ({
+        ...stall,
+        why: causesOf(stall, this.moments, { course: this.course, nodes }),
+      })),
+    };
   }
 
   /** One line per event. Identical faults at the same instant share one. */
@@ -148,8 +165,7 @@ export class Story {
     long: readonly Stall[],
     { nodes, several }: { readonly nodes: number; readonly several: boolean },
   ): string[] {
-    if (long.length === 0) return ["Appends never stalled for 0.1 s or more."];
-    const total = long.reduce((sum, stall) => sum + lengthOf(stall), 0);
+    if (long.length === 0) return [stalledText(long)];
     const blocks = new Map<Stall, string[]>();
     let remaining = longestLinesMax;
     for (const stall of [...long].sort((a, b) => lengthOf(b) - lengthOf(a))) {
@@ -165,11 +181,21 @@ export class Story {
     }
     const others = long.filter((stall) => !blocks.has(stall));
     return [
-      `Appends stalled ${count(long.length, "time")}, ${took(total)} in total:`,
+      stalledText(long),
       ...long.flatMap((stall) => blocks.get(stall) ?? []),
       ...(others.length === 0 ? [] : shorterLines(others)),
     ];
   }
+}
+
+/** The clients of a service keep no history of appends, so their stalls are unknown. */
+const withAppends = (histories: readonly History[]): readonly History[] =>
+  histories.filter(({ operations }) => operations.some(({ kind }) => kind === "append"));
+
+function stalledText(long: readonly Stall[]): string {
+  if (long.length === 0) return "Appends never stalled for 0.1 s or more.";
+  const total = long.reduce((sum, stall) => sum + lengthOf(stall), 0);
+  return `Appends stalled ${count(long.length, "time")}, ${took(total)} in total:`;
 }
 
 /** The shorter stalls, without their causes. If there are too many, the shortest are only counted. */

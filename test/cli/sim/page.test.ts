@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
+import { chromium } from "playwright-core";
 import { groupId, nodeId } from "#core/base/brand";
 import { diagram } from "#explain/page/diagram";
 import { eventList, listedEvents } from "#explain/page/events";
@@ -11,7 +12,7 @@ import { RunTimeline } from "#explain/story/run-timeline";
 import { type Moment, sentencesOf } from "#explain/story/sentences";
 import { killLeader } from "#scenarios/kill-leader";
 import { runSeed } from "#sim/run-seed";
-import { skipLoudly } from "../../support/skip.ts";
+import { chromiumPath } from "../../support/chromium.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { crashes, office } from "./hasty-office.ts";
@@ -20,19 +21,10 @@ const program = path.join(projectRoot, "dist/cli/quorumlog.js");
 const node = nodeId("n0");
 const group = groupId("g0");
 
-/** Acts as a user would, and records the results in the document. */
-const reader = `<script type="module">
-const search = document.querySelector("#search");
-search.value = "power"; search.dispatchEvent(new Event("input"));
-const shown = [...document.querySelectorAll("#events > li:not([hidden])")];
-search.value = ""; search.dispatchEvent(new Event("input"));
-document.querySelector("svg .tick").dispatchEvent(new MouseEvent("click", { bubbles: true }));
-const pinned = document.querySelectorAll(".pinned").length, told = document.querySelectorAll(".changed").length;
-document.title = JSON.stringify({ found: shown.length, wrong: shown.filter((one) => !/power/i.test(one.textContent)).length, pinned, told });
-</script>`;
-
 describe("the page of a run", () => {
   const directory = temporaryDirectory("page");
+
+  let printed = "";
 
   /** Runs the simulator. @returns the page that it wrote. */
   function pageOf(...args: readonly string[]): string {
@@ -42,6 +34,7 @@ describe("the page of a run", () => {
       encoding: "utf8",
     });
     expect(run.status, run.stderr).to.be.oneOf([0, 1]);
+    printed = run.stdout;
     return fs.readFileSync(file, "utf8");
   }
 
@@ -58,37 +51,48 @@ describe("the page of a run", () => {
     expect(html.length).to.be.lessThan(1_000_000);
   });
 
-  it("works in a browser: search, and a click that pins an event wherever it appears", function () {
+  it("works in a browser: the terminal's summary, search, pins and a narrow screen @slow", async function () {
+    this.timeout(180_000);
+    await using browser = await chromium.launch({ executablePath: chromiumPath(this) });
+    const tab = await browser.newPage({ viewport: { width: 375, height: 800 } });
+    await tab.setContent(pageOf("--scenario", "failover", "--seed", "42", "--duration", "20s"));
+    const oneLine = (text: string): string => text.replace(/\s+/g, " ");
+    const text = oneLine(await tab.locator("body").innerText());
+    for (const part of [/^Faults: .*?(?=\n\n)/ms, /^Appends stalled .*\n.*/m])
+      expect(text).to.include(oneLine(part.exec(printed)[0]));
+    expect(await tab.evaluate("document.documentElement.scrollWidth")).to.equal(375);
+
+    const shown = tab.locator("#events > li:visible");
+    await tab.locator("#search").fill("election");
+    const elections = await shown.allTextContents();
+    expect(elections.filter((line) => !line.includes("election"))).to.deep.equal([]);
+    expect(elections.join()).to.include("campaigns").and.to.include("leads, in term");
+    // The search hides this fault.
+    await tab.locator("svg .tick").first().dispatchEvent("click");
+    expect(await tab.locator(".pinned").count()).to.equal(2);
+    expect(await tab.locator("#events .pinned .changed:visible").count()).to.equal(1);
+    await tab.locator("#search").fill("election");
+    expect(await tab.locator(".pinned").count()).to.equal(0);
+  });
+
+  it("shows a stall that lasts from the start of the run @slow", function () {
     this.timeout(90_000);
-    const chromium = ["chromium", "google-chrome"].find(
-      (name) => spawnSync(name, ["--version"]).status === 0,
+    const args = "--seed 1 --scenario failover --nodes 3 --duration 4s --override network.loss=1";
+    expect(pageOf(...args.split(" "))).to.match(
+      /<rect class="still"[^>]*><title>no append was acknowledged for 4\.\d+ s/,
     );
-    if (chromium === undefined) skipLoudly(this, "no Chromium is installed");
-    const file = path.join(directory, "read.html");
-    fs.writeFileSync(
-      file,
-      pageOf("--scenario", "power-loss", "--duration", "20s").replace("</body>", `${reader}</body>`),
-    );
-    const options = [
-      "--headless",
-      "--no-sandbox",
-      "--disable-gpu",
-      "--disable-quic",
-      "--no-first-run",
-      "--dump-dom",
-    ];
-    const { stdout } = spawnSync(chromium, [...options, `file://${file}`], {
-      encoding: "utf8",
-      maxBuffer: 1 << 26,
-    });
-    const did = JSON.parse((/<title>(.*?)<\/title>/.exec(stdout)?.[1] ?? "{}").replaceAll("&quot;", '"'));
-    expect(did).to.deep.include({ wrong: 0, pinned: 2, told: 1 });
-    expect(did.found).to.be.greaterThan(0);
+    expect(printed).to.match(/appends stalled for 4\.\d+ s/);
   });
 
   it("notes that a smaller run may exist when shrinking was stopped early", () => {
     const result = runSeed(killLeader, 1, { duration: 1_000 });
-    const run = { result, moments: [], course: new RunTimeline(), histories: [] };
+    const run = {
+      result,
+      moments: [],
+      course: new RunTimeline(),
+      histories: [],
+      summary: { faults: "none", stalls: [] },
+    };
     const violation = { checker: "liveness", message: "no progress", explanation: "", atMicros: 1 };
     const pageWith = (minimal: boolean): string => {
       const short = { violation, nodes: ["n0"], moments: [], messages: [], faults: 2, needed: 0, minimal };

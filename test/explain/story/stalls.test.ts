@@ -11,17 +11,33 @@ function append(invokedAt: number, returnedAt: number, outcome: Outcome = "ok"):
 describe("the duration of an append stall", () => {
   it("counts from the last acknowledgement while a client waited", () => {
     const operations = [append(0, 10), append(5, 500)];
-    expect(stallsOf({ group, operations })).to.deep.equal([{ group, from: 10, to: 500 }]);
+    expect(stallsOf({ group, operations }, 1_000)).to.deep.equal([{ group, from: 10, to: 500 }]);
   });
 
   it("excludes time in which no client had a request pending", () => {
     const operations = [append(0, 10), append(400, 500)];
-    expect(stallsOf({ group, operations })).to.deep.equal([{ group, from: 400, to: 500 }]);
+    expect(stallsOf({ group, operations }, 1_000)).to.deep.equal([{ group, from: 400, to: 500 }]);
   });
 
   it("includes waiting for calls that never succeeded", () => {
     const operations = [append(0, 10), append(50, Number.POSITIVE_INFINITY, "unknown"), append(400, 500)];
-    expect(stallsOf({ group, operations })).to.deep.equal([{ group, from: 50, to: 500 }]);
+    expect(stallsOf({ group, operations }, 1_000)).to.deep.equal([{ group, from: 50, to: 500 }]);
+  });
+
+  it("includes a long wait for the first acknowledgement, but not the first election", () => {
+    const stallsUntil = (at: number) => stallsOf({ group, operations: [append(5, at)] }, 5_000_000);
+    expect(stallsUntil(400_000)).to.deep.equal([]);
+    expect(stallsUntil(4_000_000)).to.deep.equal([{ group, from: 5, to: 4_000_000 }]);
+  });
+
+  it("lasts until the end of the run if no acknowledgement follows, or until the last client gives up", () => {
+    const open = append(50, Number.POSITIVE_INFINITY, "unknown");
+    const stallsWith = (...operations) => stallsOf({ group, operations }, 1_000);
+    for (const stalls of [stallsWith(open), stallsWith(append(0, 10), open)])
+      expect(stalls).to.deep.equal([{ group, from: 50, to: 1_000 }]);
+    expect(stallsWith({ ...open, refusal: { at: 300, codes: [] } })).to.deep.equal([
+      { group, from: 50, to: 300 },
+    ]);
   });
 
   it("merges two long stalls separated by a single acknowledgement", () => {
