@@ -6,11 +6,12 @@ import { CommandFault, commandFaultOf } from "../../prod/platform/process/comman
 import { createHttpServer } from "../../prod/platform/process/http-server.ts";
 import { createHttpsServer } from "../../prod/platform/tls/https-server.ts";
 import type { Sources } from "../inspect/collect/collector.ts";
-import type { TailEvent } from "../page/api.ts";
+import { capital } from "../inspect/diagnose/wording.ts";
+import type { Page, TailEvent } from "../page/api.ts";
 import { readAssets } from "./assets.ts";
 import { BrowserClients } from "./browse/clients.ts";
 import type { Visit } from "./browse/pages.ts";
-import { pages, tails } from "./browse/views.ts";
+import { outagesOf, pages, tails } from "./browse/views.ts";
 import { Gate } from "./gate.ts";
 import { ClusterWatcher } from "./watcher.ts";
 
@@ -114,9 +115,9 @@ export class ConsoleServer {
   ): Promise<void> {
     const json = (value: object): void => send(response, 200, "application/json", JSON.stringify(value));
     if (path === "/api/live") return json((await this.watcher.next(Number(query["after"]), signal)).live);
-    const [, kind, view = ""] = /^\/api\/(page|tail)\/(\w+)$/.exec(path) ?? [];
+    const [, kind, view = ""] = /^\/api\/(page|figures|tail)\/(\w+)$/.exec(path) ?? [];
     const [page, tail] = [
-      kind === "page" ? pages.get(view) : undefined,
+      kind === "tail" ? undefined : pages.get(view),
       kind === "tail" ? tails.get(view) : undefined,
     ];
     if (page === undefined && tail === undefined)
@@ -130,29 +131,64 @@ export class ConsoleServer {
       );
     this.inFlight[counted] += 1;
     try {
-      const visit = {
-        view,
-        query,
-        signal,
-        clients: this.clients,
-        snapshot: await this.watcher.snapshot(signal),
-      };
-      if (page !== undefined) return json(await page(visit));
-      for await (const event of tail?.(visit) ?? []) {
-        if (!response.headersSent)
-          response.writeHead(200, { ...commonHeaders, "content-type": "application/x-ndjson" });
-        if (!response.write(`${JSON.stringify(event)}\n`)) await once(response, "drain", { signal });
-      }
-      response.end();
+      const snapshot = await this.watcher.snapshot(signal);
+      const visit = { view, query, signal, snapshot, clients: this.clients, isRefresh: kind === "figures" };
+      if (page !== undefined) json(await withOutages(visit, page));
+      else if (tail !== undefined) await this.follow(visit, tail, response);
     } finally {
       this.inFlight[counted] -= 1;
     }
+  }
+
+  /** Sends a live tail. Its reader waits silently during an outage, so the watcher's rounds report those. */
+  private async follow(
+    first: Visit,
+    tail: (visit: Visit) => AsyncIterable<TailEvent>,
+    response: ServerResponse,
+  ): Promise<void> {
+    const { signal } = first;
+    const visit = { ...first };
+    const write = (event: TailEvent): boolean => {
+      if (response.writableEnded) return true;
+      if (!response.headersSent)
+        response.writeHead(200, { ...commonHeaders, "content-type": "application/x-ndjson" });
+      return response.write(`${JSON.stringify(event)}\n`);
+    };
+    const reportOutages = async (): Promise<void> => {
+      for (let round = 0, reported: string | undefined; ;) {
+        const { snapshot, live } = await this.watcher.next(round, signal);
+        [round, visit.snapshot] = [live.round, snapshot];
+        const text = outagesOf(visit)[0]?.text;
+        if (text !== reported) write({ type: "outage", text });
+        reported = text;
+      }
+    };
+    const sendRows = async (): Promise<void> => {
+      for await (const event of tail(visit)) if (!write(event)) await once(response, "drain", { signal });
+    };
+    // The end of the response aborts the other.
+    await Promise.race([reportOutages(), sendRows()]);
+    response.end();
   }
 
   async close(): Promise<void> {
     this.server.close();
     this.server.closeAllConnections();
     await Promise.all([this.watcher.close(), this.clients.close()]);
+  }
+}
+
+async function withOutages(visit: Visit, read: (visit: Visit) => Promise<Page>): Promise<Page> {
+  const outages = outagesOf(visit);
+  try {
+    const page = await read(visit);
+    return { ...page, notices: [...outages, ...(page.notices ?? [])] };
+  } catch (error) {
+    const { code, message, retry } = commandFaultOf(error);
+    const [outage] = outages;
+    // An outage explains a timeout better than the client's message does.
+    if (outage === undefined || failureOf(error).status !== 503) throw error;
+    throw new CommandFault(code, `${outage.text} ${outage.advice}\n${capital(message)}`, retry);
   }
 }
 
@@ -165,7 +201,7 @@ function failureOf(error: unknown): { readonly status: number; readonly message:
       "bad-configuration": 400,
     };
     const status = statuses[code] ?? (code.startsWith("no-such-") ? 404 : 503);
-    return { status, message: message.charAt(0).toUpperCase() + message.slice(1) };
+    return { status, message: capital(message) };
   } catch {
     reportBug(error);
     return { status: 500, message: "An internal error occurred. See the console's output." };

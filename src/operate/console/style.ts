@@ -1,14 +1,16 @@
 /** The console's style sheet. The charts append an opacity to `--accent` and `--latency`, so those have six digits. */
 export const style = `
 :root { color-scheme: light dark; --page: #f5f6f8; --card: #fff; --line: #e1e4e9; --text: #1b2028; --muted: #636c7a;
-  --accent: #2563eb; --latency: #9333ea; --good: #15803d; --warn: #a85a00; --bad: #d11f2f; }
+  --accent: #2563eb; --latency: #9333ea; --good: #137035; --warn: #914d00; --bad: #b91826; }
 @media (prefers-color-scheme: dark) {
   :root { --page: #0e1116; --card: #171b22; --line: #2a303b; --text: #e4e8ee; --muted: #939dac;
     --accent: #6ea2ff; --latency: #c792ff; --good: #4ac776; --warn: #f0b040; --bad: #ff7078; }
 }
 * { box-sizing: border-box; }
 body { margin: 0; background: var(--page); color: var(--text); font: 14px/1.45 system-ui, sans-serif; }
-h1, h2, p, ol, dl, dd, figure { margin: 0; }
+[hidden] { display: none !important; }
+:is(h1, footer):focus { outline: none; }
+h1, h2, p, pre, ol, dl, dd, figure { margin: 0; }
 h1 { font-size: 19px; overflow-wrap: anywhere; }
 h2 { font-size: 14px; overflow-wrap: anywhere; }
 h2 .muted { font-weight: 400; }
@@ -33,7 +35,11 @@ code, .data { font: 13px/1.5 ui-monospace, Menlo, Consolas, monospace; }
   background: color-mix(in srgb, currentColor 12%, transparent); }
 main { padding-block: 18px 40px; }
 main[aria-busy="true"] { opacity: .5; transition: opacity .1s .25s; }
-.stale main { opacity: .45; filter: grayscale(1); }
+.stale .services, .stale .charts, .outdated > :is(.details, .figures) { opacity: .45; filter: grayscale(1); }
+.stale main .problem:not(.outdated *, .failure) { opacity: .45; filter: grayscale(1); }
+.age { font-size: 12px; font-weight: 400; white-space: nowrap; align-self: center; }
+h2 .age { margin-left: 6px; }
+.outdated > .heading .age { color: var(--bad); }
 .stack, .problems { display: grid; grid-template-columns: minmax(0, 1fr); gap: 14px; }
 .stack > section:empty { display: none; }
 
@@ -48,8 +54,10 @@ th, td { padding: 6px 8px; text-align: left; vertical-align: baseline; white-spa
 th { white-space: normal; color: var(--muted); font-size: 12px; font-weight: 500; padding-block: 4px; }
 td { border-top: 1px solid var(--line); }
 td.long { white-space: normal; overflow-wrap: anywhere; min-width: 120px; }
+td.prose { white-space: normal; overflow-wrap: anywhere; min-width: min(26vw, 380px); }
+.name, .prose { unicode-bidi: isolate; }
 td.wide { width: 100%; min-width: 160px; }
-.list footer:not([hidden]) { display: flex; flex-wrap: wrap; align-items: center; justify-content: center; gap: 8px;
+.list footer { display: flex; flex-wrap: wrap; align-items: center; justify-content: center; gap: 8px;
   padding: 14px; border-top: 1px solid var(--line); overflow-wrap: anywhere; }
 .record { cursor: pointer; font-size: 13px; }
 .record a.data { display: block; position: relative; min-height: 1.5em; padding-left: 14px; color: inherit; font-size: 12px;
@@ -61,6 +69,14 @@ tr.open, tr.expansion { background: color-mix(in srgb, var(--accent) 5%, transpa
 .expansion td { white-space: normal; border: 0; padding-bottom: 14px; }
 .expansion .card { contain: inline-size; } .expansion .facts { font-size: 13px; }
 mark { color: inherit; background: color-mix(in srgb, #facc15 45%, transparent); border-radius: 2px; }
+.passage { display: grid; grid-template-columns: minmax(0, 1fr) auto; align-items: start; gap: 4px 8px; padding: 0 14px 12px; }
+.passage h2, .passage > :last-child:not(button) { grid-column: 1 / -1; }
+.passage h2 { color: var(--muted); font-size: 12px; font-weight: 400; }
+.trace { padding: 0 14px 12px; } .trace summary { color: var(--accent); cursor: pointer; width: fit-content; }
+.trace pre { margin-top: 4px; }
+.passage pre, .trace pre { padding: 5px 10px; border: 1px solid var(--line); border-radius: 6px; background: var(--page); }
+.passage.error pre { max-height: 40vh; overflow-y: auto; border-left: 3px solid var(--bad); }
+.tail header { flex-wrap: nowrap; overflow-wrap: anywhere; } .tail header button { flex: none; }
 .payload { border-top: 1px solid var(--line); }
 .lines { max-height: 70vh; overflow-y: auto; padding: 4px 14px 12px; } .lines div { min-height: 1.5em; }
 .key { color: var(--accent); } .string { color: var(--good); } .literal { color: var(--latency); }
@@ -81,7 +97,7 @@ meter::-webkit-meter-optimum-value { background: var(--muted); }
   background: color-mix(in srgb, var(--tone) 9%, var(--card)); }
 .problem.critical { --tone: var(--bad); } .problem.warning { --tone: var(--warn); }
 .problem strong { font-weight: 600; }
-.problem p { flex: 1; } .failure p { white-space: pre-line; }
+.problem p { flex: 1; }
 .severity { flex: 0 0 66px; color: var(--tone); font-size: 11px; font-weight: 700; letter-spacing: .04em;
   text-transform: uppercase; }
 
@@ -101,6 +117,7 @@ meter::-webkit-meter-optimum-value { background: var(--muted); }
 .changes time { color: var(--muted); margin-right: 14px; font-variant-numeric: tabular-nums; }
 
 .heading { display: flex; flex-wrap: wrap; align-items: center; gap: 8px; }
+.freshness { display: flex; align-items: center; gap: 10px; margin-left: auto; }
 .heading h1 { flex: 1 1 240px; }
 button, .button, input { font: inherit; color: inherit; background: var(--card); border: 1px solid var(--line);
   border-radius: 6px; padding: 4px 11px; }
@@ -109,7 +126,7 @@ button:hover, a.button:hover { border-color: var(--accent); cursor: pointer; tex
 .fields { flex-wrap: wrap; } .fields input { flex: 1; min-width: 0; height: 32px; }
 .fields .search { flex: 1 1 240px; } .fields .filter { flex: 0 1 400px; }
 .chosen, [aria-pressed="true"] { color: var(--accent); border-color: var(--accent); }
-.disabled, :disabled { opacity: .4; }
+.disabled, [aria-disabled="true"] { opacity: .4; }
 .paging { display: flex; flex-wrap: wrap; gap: 6px; font-size: 13px; }
 .facts { display: flex; flex-wrap: wrap; gap: 10px 28px; padding: 12px 14px; overflow-wrap: anywhere; }
 .facts dt { color: var(--muted); font-size: 12px; }

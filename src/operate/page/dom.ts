@@ -1,4 +1,4 @@
-import type { Cell, Link, Page } from "./api.ts";
+import type { Cell, Link, Notice } from "./api.ts";
 import { timeText, zone } from "./time.ts";
 
 type Child = Node | string | undefined | false;
@@ -49,33 +49,25 @@ export function labelledRow(head: readonly string[], cells: readonly (HTMLElemen
   return element("tr", "", ...present);
 }
 
-/** Leaves equal nodes in place, so that a selection in them survives. */
-export function update(parent: Element, children: readonly Element[]): void {
+/** Changes only the nodes that differ, so that the focus, a selection and scroll positions survive. */
+export function update(parent: Node, children: readonly Node[]): void {
   for (const [at, child] of children.entries()) {
-    const present = parent.children[at];
-    if (present === undefined) parent.append(child);
-    else if (!present.isEqualNode(child)) present.replaceWith(child);
+    const present = parent.childNodes[at];
+    if (present === undefined) parent.appendChild(child);
+    else if (present.cloneNode().isEqualNode(child.cloneNode())) update(present, [...child.childNodes]);
+    else present.replaceWith(child);
   }
-  while (parent.children.length > children.length) parent.lastElementChild?.remove();
+  while (parent.childNodes.length > children.length) parent.lastChild?.remove();
 }
 
-/** @throws Error with the server's explanation. */
-export async function request(path: string, signal: AbortSignal): Promise<Response> {
-  // `fetch` refuses a relative URL if the page's own has a user name in it.
-  const response = await fetch(new URL(`api/${path}`, location.origin + location.pathname), { signal });
-  if (!response.ok) throw new Error(await response.text());
-  return response;
+export function noticeView({ severity, text, advice }: Notice): HTMLElement {
+  const parts = advice.split("`").map((part, at) => (at % 2 === 0 ? part : element("code", "", part)));
+  return element(
+    "div",
+    `problem ${severity}`,
+    element("span", "severity", severity),
+    element("p", "", element("strong", "", text), " ", ...parts),
+  );
 }
-
-export const requestPage = async (link: Link, signal: AbortSignal): Promise<Page> =>
-  (await (await request(`page/${pathOf(link)}`, signal)).json()) as Page;
 
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-
-/** Browsers allow few connections to one server, so a hidden tab must not hold any. */
-export function untilVisible(): Promise<void> {
-  return new Promise((resolve) => {
-    if (document.hidden) document.addEventListener("visibilitychange", () => resolve(), { once: true });
-    else resolve();
-  });
-}

@@ -1,6 +1,6 @@
 import type { Live, ServerView, ServiceView } from "./api.ts";
 import { Charts } from "./charts.ts";
-import { cellNode, element, labelledRow, update } from "./dom.ts";
+import { cellNode, element, labelledRow, noticeView, update } from "./dom.ts";
 
 /** Problems first, then the services, the charts and the recent changes. */
 export class OverviewView {
@@ -18,17 +18,7 @@ export class OverviewView {
   );
 
   show({ problems, services, times, charts, changes }: Live): void {
-    update(
-      this.problems,
-      problems.map(({ severity, text, advice }) =>
-        element(
-          "div",
-          `problem ${severity}`,
-          element("span", "severity", severity),
-          element("p", "", element("strong", "", text), " ", ...withCode(advice)),
-        ),
-      ),
-    );
+    update(this.problems, problems.map(noticeView));
     const none = element(
       "p",
       "card empty",
@@ -50,10 +40,6 @@ export class OverviewView {
 }
 
 const isStateless = ({ role }: ServiceView): boolean => role.endsWith("proxy") || role === "name-server";
-
-/** Advice quotes commands in backticks. */
-const withCode = (text: string): (Node | string)[] =>
-  text.split("`").map((part, at) => (at % 2 === 0 ? part : element("code", "", part)));
 
 function serviceCard(service: ServiceView): HTMLElement {
   const { role, name, title, summary, servers } = service;

@@ -1,88 +1,84 @@
-import type { Page, TailEvent } from "./api.ts";
-import { element, pathOf, pause, request, untilVisible } from "./dom.ts";
+import type { Page, TailBatch } from "./api.ts";
+import { button, element, pause } from "./dom.ts";
+import type { Presence } from "./presence.ts";
+import { requestTail } from "./requests.ts";
 import { headOf, rowOf } from "./tables.ts";
 
 const rowsMax = 200;
-const retryMs = 1_000;
+const [retryMs, pausedMs] = [1_000, 100];
 
-/** The newest records of a log or a stream, as they arrive. */
-export function tailView({ head, link }: NonNullable<Page["tail"]>, left: AbortSignal): HTMLElement {
+/** The newest records of a log, a stream or a topic, as they arrive. */
+export function tailView({ head, link }: NonNullable<Page["tail"]>, presence: Presence): HTMLElement {
   const heading = element("thead", "");
   const rows = element("tbody", "");
-  const state = element("span", "");
-  const button = element("button", "", "Pause");
+  const state = Object.assign(element("span", ""), { role: "status" });
   const empty = element("p", "empty", "No records yet. New ones appear here.");
   let connection = new AbortController();
   let isPaused = false;
-  const say = (tone: string, text: string): void =>
-    void Object.assign(state, { className: `state ${tone}`, textContent: text });
-  const add = (row: HTMLElement): void => {
-    rows.prepend(row);
-    if (rows.children.length > rowsMax) rows.lastElementChild?.remove();
-    empty.hidden = true;
+  /** The next connection continues after it. */
+  let cursor: string | undefined;
+  const say = (tone: string, text: string): void => {
+    if (state.textContent !== text) Object.assign(state, { className: `state ${tone}`, textContent: text });
+    // Only a live tail knows that there are none.
+    empty.hidden = tone !== "good" || rows.hasChildNodes();
   };
-  const receive = (event: TailEvent): void => {
-    if (event.type === "row") {
-      if (!heading.hasChildNodes()) heading.append(headOf(head, [event.cells]));
-      add(rowOf(head, event.cells, left));
-    } else if (event.type === "live") say("good", "live");
-    else if (event.type === "failed") throw new Error(event.message);
-    else {
+  const add = (batch: TailBatch): void => {
+    cursor = batch.cursor;
+    if (batch.isAfterGap) {
       const note = element(
         "td",
-        "muted long",
-        "Records arrive faster than they can be shown, so some were skipped here.",
+        "warn long",
+        "Some records were skipped here. The listing has all that are retained.",
       );
-      add(element("tr", "", Object.assign(note, { colSpan: head.length })));
+      rows.prepend(element("tr", "gap", Object.assign(note, { colSpan: head.length })));
+    }
+    if (!heading.hasChildNodes() && batch.rows.length > 0) heading.append(headOf(head, batch.rows));
+    for (const cells of batch.rows) rows.prepend(rowOf(head, cells, presence));
+    // The note of a gap stays below a full batch.
+    while (rows.children.length > rowsMax + 1) rows.lastElementChild?.remove();
+  };
+  const receive = async (signal: AbortSignal): Promise<void> => {
+    const query = cursor === undefined ? link.query : { ...link.query, after: cursor };
+    let outage: string | undefined;
+    let hasRead = false;
+    for await (const event of requestTail({ ...link, query }, signal)) {
+      if (event.type === "failed") throw new Error(outage ?? event.message);
+      if (event.type === "outage") outage = event.text;
+      else add(event);
+      hasRead ||= event.type === "rows";
+      if (outage !== undefined) say("bad", `Outage: ${outage}`);
+      else say(hasRead ? "good" : "warn", hasRead ? "live" : "connecting");
     }
   };
   const follow = async (): Promise<void> => {
-    for (say("warn", "connecting"); !left.aborted; await pause(isPaused ? 100 : retryMs)) {
-      await untilVisible();
-      if (isPaused || left.aborted) continue;
+    for (;;) {
+      const stay = await presence.next();
       connection = new AbortController();
+      const signal = AbortSignal.any([stay, connection.signal]);
       try {
-        let isFirst = true;
-        for await (const event of eventsOf(await request(pathOf(link), connection.signal))) {
-          // Every connection begins with the latest records.
-          if (isFirst && event.type !== "failed") rows.replaceChildren();
-          isFirst = false;
-          receive(event);
-        }
+        if (!isPaused) await receive(signal);
       } catch (error) {
-        if (!connection.signal.aborted) say("bad", `${(error as Error).message}; retrying`);
+        if (!signal.aborted) say("bad", `${(error as Error).message.replace(/\.$/, "")}; retrying`);
+        else if (!isPaused) say("warn", "connecting");
       }
+      await pause(isPaused || signal.aborted ? pausedMs : retryMs);
     }
   };
-  button.addEventListener("click", () => {
+  const toggle = button("Pause", () => {
     isPaused = !isPaused;
-    button.textContent = isPaused ? "Resume" : "Pause";
+    toggle.textContent = isPaused ? "Resume" : "Pause";
     say("warn", isPaused ? "paused" : "connecting");
     connection.abort();
   });
   // New rows would push an expanded one out of view.
-  rows.addEventListener("click", () => isPaused || button.click());
-  left.addEventListener("abort", () => connection.abort());
-  document.addEventListener("visibilitychange", () => document.hidden && connection.abort(), {
-    signal: left,
-  });
+  rows.addEventListener("click", () => isPaused || toggle.click());
+  say("warn", "connecting");
   void follow();
   return element(
     "section",
     "card tail",
-    element("header", "", state, button),
+    element("header", "", state, toggle),
     element("div", "scroll", element("table", "", heading, rows)),
     empty,
   );
-}
-
-async function* eventsOf({ body }: Response): AsyncGenerator<TailEvent> {
-  const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = ""; reader !== undefined;) {
-    const { done, value } = await reader.read();
-    if (done) return;
-    const lines = (rest + value).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) yield JSON.parse(line) as TailEvent;
-  }
 }

@@ -106,6 +106,17 @@ describe("e2e: a broker group that is down", function () {
       expect((await topic("tail refunds --count 1")).stderr).to.include("broker group b is down");
     });
 
+  it("is named by a console that has never seen it, which shows the other group's part", async () => {
+    const web = processes.background(["quorumlog", "console", address, "--port", "0", "--json"]);
+    const { url } = await web.nextJson();
+    await until(async () => {
+      const { notices, facts } = await (await fetch(`${url}api/page/topic?topic=refunds`)).json();
+      expect(notices.map(({ text }) => text)).to.deep.equal(["The broker group b is down."]);
+      expect(Object.fromEntries(facts).Queues.text).to.equal("≥ 4");
+    });
+    await web.stop("SIGINT");
+  });
+
   it("completes a call that was waiting when the group returns", async () => {
     const queue = connect();
     const calls = Promise.all([queue.create("orders"), queue.replay("payers")]);

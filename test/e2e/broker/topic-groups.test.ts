@@ -122,10 +122,18 @@ describe("e2e: the commands, console and metrics of consumer groups", function (
 
   it("shows the counts in the console", async () => {
     const [{ head, rows }] = (await page("consumers")).tables;
-    expect(head.slice(0, 6).join()).to.equal("Consumer group,Topics,Waiting,In flight,Retrying,Dead");
-    expect(rows.map((row) => row.slice(0, 6).map(textOf).join())).to.deep.equal(["workers,2,5,0,1,2"]);
+    const names = "Unfinished,Waiting,In flight,Retrying,Scheduled,Dead";
+    expect(head.slice(0, 9).join()).to.equal(`Consumer group,State,Topics,${names}`);
+    expect(rows.map((row) => row.slice(0, 9).map(textOf).join())).to.deep.equal(["workers,,2,6,5,0,1,1,2"]);
     const { facts } = await page("consumer?group=workers");
-    expect(facts.slice(0, 4).flat().map(textOf).join()).to.equal("Waiting,5,In flight,0,Retrying,1,Dead,2");
+    expect(
+      facts
+        .slice(0, 6)
+        .map(([, value]) => textOf(value))
+        .join(),
+    ).to.equal("6,5,0,1,1,2");
+    const [dead] = (await page("consumer?group=workers&show=dead")).tables;
+    expect(dead.rows.map((row) => textOf(row[4]))).to.deep.equal(["Refusal: refused", "Refusal: refused"]);
   });
 
   it("lists dead letters with their topic, and escapes their data", async () => {

@@ -6,6 +6,7 @@ import { pageOf } from "#operate/console/browse/pages";
 import { Gate } from "#operate/console/gate";
 import { trafficBetween } from "#operate/console/history";
 import { clientsMax, failuresMax, LoginLimit } from "#operate/console/login-limit";
+import { style } from "#operate/console/style";
 import { serverAt, snapshotOf } from "../inspect/snapshots.ts";
 
 describe("the console's gate", () => {
@@ -117,16 +118,40 @@ describe("the console's pages", () => {
   });
 
   it("skip to the end of a burst in a live tail, and say so @slow", async () => {
-    const rows = (from: number, to: number): number[][] =>
-      Array.from({ length: to - from }, (_, at) => [from + at]);
-    const ends = [
-      { recent: rows(0, 2), later: rows(2, 500) },
-      { recent: rows(498, 500), later: [] },
-    ];
+    const source = {
+      latest: async (after) =>
+        after === undefined
+          ? { rows: [[0], [1]], isAfterGap: true, cursor: "2" }
+          : { rows: [[after], [499]], isAfterGap: true, cursor: "500" },
+      *follow(after) {
+        for (let n = Number(after); ; n++) yield { rows: [[n]], isAfterGap: false, cursor: `${n + 1}` };
+      },
+    };
     const seen: unknown[] = [];
-    for await (const event of liveTail(async () => ends.shift(), new AbortController().signal))
-      if (event.type !== "live") seen.push(event.cells?.[0] ?? event.type);
-    expect(seen.slice(-4)).to.deep.equal([101, "skipped", 498, 499]);
+    for await (const { rows, isAfterGap } of liveTail({ query: {} }, source)) {
+      seen.push(...(isAfterGap ? ["skipped"] : []), ...rows.flat());
+      if (seen.includes(499)) break;
+    }
+    expect(seen.slice(0, 3)).to.deep.equal([0, 1, 2]);
+    expect(seen.slice(-4)).to.deep.equal([101, "skipped", "102", 499]);
+  });
+
+  it("have a contrast of 4.5 or more in every badge", () => {
+    const luminance = (rgb: number[]): number => {
+      const [r, g, b] = rgb.map((c) => (c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4));
+      return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05;
+    };
+    const coloursOf = (name: string): number[][] =>
+      [...style.matchAll(new RegExp(`--${name}: #(\\w+)`, "g"))].map(([, hex]) =>
+        [...Buffer.from(hex.length === 3 ? hex.replace(/./g, "$&$&") : hex, "hex")].map((byte) => byte / 255),
+      );
+    const tint = Number(/\.health \{[^}]*currentColor (\d+)%/.exec(style)[1]) / 100;
+    for (const tone of ["good", "warn", "bad"])
+      for (const scheme of [0, 1]) {
+        const [text, card] = [coloursOf(tone)[scheme], coloursOf("card")[scheme]];
+        const ratio = luminance(text) / luminance(card.map((c, at) => c * (1 - tint) + text[at] * tint));
+        expect(Math.max(ratio, 1 / ratio), `${tone} ${scheme}`).to.be.at.least(4.5);
+      }
   });
 
   it("count no traffic for a server across its restart", () => {

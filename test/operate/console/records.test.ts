@@ -99,7 +99,10 @@ describe("the console's pages of a topic", () => {
   }
   async function rowsOf(query: object) {
     const rows = [];
-    for (let link = { view: "topic", query: { topic: "orders", ...query } }; link !== undefined;) {
+    for (
+      let link = { view: "topic", query: { topic: "orders", show: "messages", ...query } };
+      link !== undefined;
+    ) {
       const [table] = (await open(link)).tables;
       rows.push(...table.rows);
       link = table.more;
@@ -119,6 +122,36 @@ describe("the console's pages of a topic", () => {
     expect(await listed({ search: "äRGER (7)" })).to.deep.equal([bodies[7]]);
     expect(await listed({ search: "key-99" })).to.deep.equal([bodies[99]]);
     expect(await listed({ search: ".*" })).to.deep.equal([]);
+  });
+
+  it("find text as the console displays it, whatever its white space and its composition", async () => {
+    const texts = [JSON.stringify({ id: 7, to: ["a"] }, null, 2), '{"id":8}', "Zoe\u0308 \n K", "Chlo\u00eb"];
+    for (const text of texts) cluster.broker.send("forms", text);
+    const found = async (search: string) =>
+      (await rowsOf({ topic: "forms", search })).map((row) => Number(row[2]));
+    const [shown] = await listed({ topic: "forms", from: "" });
+    expect(shown).to.equal('{ "id": 7, "to": [ "a" ] }');
+    expect(await found(shown)).to.deep.equal([0]);
+    expect(await found('"id": 8')).to.deep.equal([1]);
+    expect(await found("ZO\u00cb k")).to.deep.equal([2]);
+    for (const letter of ["\u00eb", "e\u0308"]) expect(await found(`o${letter}`)).to.deep.equal([3, 2]);
+    expect(await found("Chl o")).to.deep.equal([]);
+  });
+
+  it("say that a search has begun at a position, and link to the search of everything", async () => {
+    const query = { topic: "orders", broker: "g", queue: "0", search: "(2)" };
+    const [partial] = (await open({ view: "queue", query: { ...query, from: "30" } })).tables;
+    expect(partial.rows).to.deep.equal([]);
+    expect(partial.unsearched.text).to.include("left out any earlier messages");
+    const [whole] = (await open(partial.unsearched.all.link)).tables;
+    expect([whole.rows.length, whole.unsearched]).to.deep.equal([1, undefined]);
+  });
+
+  it("keep their fields after a typo", async () => {
+    const query = { topic: "orders", broker: "g", queue: "0", from: "1o" };
+    const { fields, tables } = await open({ view: "queue", query });
+    expect(fields.find(({ name }) => name === "from").link.query.from).to.equal("1o");
+    expect(tables[0].failure).to.equal("An offset must be a whole number.");
   });
 
   it("find a match deep in a compressed body, and return the whole body", async () => {

@@ -1,4 +1,4 @@
-import type { GroupCount, GroupCounts } from "../../../core/broker/consume/group-counts.ts";
+import type { GroupCounts } from "../../../core/broker/consume/group-counts.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { looseJson } from "../../../core/broker/protocol/loose-json.ts";
 import {
@@ -8,6 +8,7 @@ import {
 } from "../../../core/broker/protocol/message.ts";
 import { offsetBefore } from "../../../core/broker/protocol/offset-gaps.ts";
 import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
+import type { DeadLetterState } from "../../../core/broker/state/dead-letter-states.ts";
 import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
 import {
   backlogOf,
@@ -21,7 +22,10 @@ import {
   type TopicRow,
 } from "../../../prod/servers/broker/admin-responses.ts";
 import type { RegisteredBroker } from "../../inspect/snapshot.ts";
+import type { Cell } from "../../page/api.ts";
+import { amountCell, count } from "./cells.ts";
 import { requestMsMax } from "./clients.ts";
+import { brokerGroupsOf } from "./outages.ts";
 import type { Visit } from "./pages.ts";
 
 export type Progress = Queue & ConsumeStats["offsetTable"][string];
@@ -33,6 +37,8 @@ export interface Rated<Row> {
 }
 
 const sampledMax = 16;
+/** The offsets in one request for the states of dead letters. */
+const statesMax = 256;
 
 export const storedBytesOf = ({ body, topic, properties }: StoredMessage): number =>
   messageBytesMin + body.length + topic.length + properties.length;
@@ -41,26 +47,41 @@ export const storedBytesOf = ({ body, topic, properties }: StoredMessage): numbe
 export const lagOf = (queues: readonly Progress[]): number =>
   sumOf(queues.map((queue) => Math.max(0, backlogOf(queue))));
 
-/** The requests of the browsers to the leaders of all broker groups. None changes an offset or creates a group. */
+/** The requests of the browsers to the leaders of the broker groups. None changes an offset or creates a group. */
 export class Brokers {
   private readonly visit: Visit;
   private readonly leaders: readonly RegisteredBroker[];
-  /** By topic. The groups on a page share these requests. */
-  private readonly topicCounts = new Map<string, Promise<GroupCounts>>();
+  /** The groups without a leader. Every result leaves them out. */
+  private readonly missing: readonly string[];
 
-  /** @throws CommandFault unless every group has a leader: sums over some of them would be wrong. */
+  /** @throws CommandFault unless some group has a leader. */
   constructor(visit: Visit) {
-    const registered = visit.snapshot.nameServers.flatMap(({ brokers = [] }) => brokers);
-    const groups = new Set(registered.map(({ group }) => group));
-    if (groups.size === 0)
-      throw new CommandFault("unavailable", "No broker is registered with a name server.", "later");
+    const { leaders, missing } = brokerGroupsOf(visit.snapshot);
     this.visit = visit;
-    this.leaders = [...groups].sort().map((name) => {
-      const leader = registered.find(({ group, isLeader }) => group === name && isLeader);
-      if (leader === undefined)
-        throw new CommandFault("unavailable", `Broker group ${name} has no leader.`, "later");
-      return leader;
-    });
+    this.leaders = leaders;
+    this.missing = missing;
+    if (leaders.length > 0) return;
+    const why =
+      missing.length === 0
+        ? "No broker is registered with a name server."
+        : `No broker group has a leader: ${missing.join(", ")}.`;
+    throw new CommandFault("unavailable", why, "later");
+  }
+
+  get hasOneGroup(): boolean {
+    return this.leaders.length + this.missing.length === 1;
+  }
+
+  /** A sum over the broker groups, which is a lower bound while some are missing. */
+  sumCell(sum: number): Cell {
+    return this.missing.length === 0 ? sum : amountCell(`≥ ${count(sum)}`);
+  }
+
+  /** For something that no broker has reported. A group that is missing may still have it. */
+  absence(kind: string, what: string): CommandFault {
+    if (this.missing.length === 0) return new CommandFault(`no-such-${kind}`, `There is no ${what}.`);
+    const where = `It may be in a broker group that is down: ${this.missing.join(", ")}.`;
+    return new CommandFault("unavailable", `No running broker has the ${what}. ${where}`, "later");
   }
 
   /** @returns undefined if the broker does not have the topic, or has no statistics of it. */
@@ -72,12 +93,10 @@ export class Brokers {
     if ([noTopic, pullNotFound, pullOffsetMoved, pullAgain].some((code) => code === response.code))
       return undefined;
     if (code === requests.viewStatistics && response.code !== forbidden) return undefined;
-    // Older brokers and Apache's have no counts, and an account may read a group without all of its topics.
-    if (
-      code === requests.getGroupCounts &&
-      [unknownRequest, forbidden].some((code) => code === response.code)
-    )
-      return undefined;
+    // Older brokers and Apache's lack these requests, and an account may read a topic without its groups.
+    const isOptional = code === requests.getGroupCounts || code === requests.getDeadLetterStates;
+    if (isOptional && (response.code === unknownRequest || response.code === forbidden)) return undefined;
+    if (response.code === responseCodes.noGroup) return undefined;
     const why = response.remark ?? `${address} returned code ${response.code}`;
     throw new CommandFault(response.code === forbidden ? "not-authorised" : "unavailable", why);
   }
@@ -156,21 +175,47 @@ export class Brokers {
     return { queues: rowsOf(tables), perSecond: sumOf(tables.map(({ consumeTps }) => consumeTps)) };
   }
 
-  /** A group's counts on some topics. @returns undefined if the brokers cannot report all of them. */
-  async counts(group: string, topics: readonly string[]): Promise<readonly GroupCount[] | undefined> {
-    const all = await Promise.all(topics.map((topic) => this.countsOf(topic)));
-    if (all.some(({ isTruncated }) => isTruncated)) return undefined;
-    return all.flatMap(({ counts }) => counts.filter((row) => row.group === group));
+  /** The counts of a group, a topic or both. @returns undefined if a broker does not report them. */
+  async counts({
+    group,
+    topic,
+  }: {
+    readonly group?: string;
+    readonly topic?: string | undefined;
+  }): Promise<GroupCounts | undefined> {
+    const fields = { ...(group && { consumerGroup: group }), ...(topic && { topic }) };
+    const responses = await this.fromAll<GroupCounts>(requests.getGroupCounts, fields);
+    if (responses.length < this.leaders.length) return undefined;
+    const sum = sumGroupCounts(responses);
+    // The brokers of the previous release report every group.
+    return { ...sum, counts: sum.counts.filter((row) => group === undefined || row.group === group) };
   }
 
-  private countsOf(topic: string): Promise<GroupCounts> {
-    return this.topicCounts.getOrInsertComputed(topic, () =>
-      this.fromAll<GroupCounts>(requests.getGroupCounts, { topic }).then((responses) =>
-        responses.length < this.leaders.length
-          ? { counts: [], isTruncated: true }
-          : sumGroupCounts(responses),
-      ),
-    );
+  async isPaused(group: string): Promise<boolean> {
+    const settings = await this.fromAll<{ consumeEnable?: boolean }>(requests.getConsumerGroup, { group });
+    return settings.some(({ consumeEnable }) => consumeEnable === false);
+  }
+
+  /** The states of a group's dead letters in one queue. Empty if the broker does not report them. */
+  async deadLetterStates(
+    group: string,
+    queue: Queue,
+    letters: readonly StoredMessage[],
+  ): Promise<readonly DeadLetterState[]> {
+    const states: DeadLetterState[] = [];
+    for (let at = 0; at < letters.length; at += statesMax) {
+      const offsets = letters
+        .slice(at, at + statesMax)
+        .map(({ queueOffset }) => queueOffset)
+        .join(" ");
+      const response = await this.about(queue, requests.getDeadLetterStates, {
+        consumerGroup: group,
+        offsets,
+      });
+      if (response === undefined) return [];
+      states.push(...((response.fields["states"]?.split(" ") ?? []) as DeadLetterState[]));
+    }
+    return states;
   }
 
   private about({ brokerName, topic, queueId }: Queue, code: number, fields: Fields) {

@@ -5,6 +5,7 @@ import type { Cell, Link, RichCell } from "../../page/api.ts";
 const [excerptBytesMax, hexBytesMax] = [160, 32];
 /** The characters around a match. */
 const [charsBefore, charsAfter] = [40, 100];
+const labelCharsMax = 60;
 const rounded = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
 
 export const count = (value: number): string => value.toLocaleString("en-US");
@@ -12,12 +13,19 @@ export const muted = (text: string): RichCell => ({ text, style: "muted" });
 export const timeCell = (time: number | undefined): Cell =>
   time !== undefined && time > 0 && time < 1e14 ? { text: "", time } : "";
 
+export const latestCell = (times: readonly number[]): Cell =>
+  timeCell(times.reduce((a, b) => Math.max(a, b), 0));
+
 /** A name that a user has chosen. */
 export const named = (name: string, link?: Link): RichCell => ({
   text: escapeControls(name),
   link,
   style: "name",
 });
+
+/** A user's text in a column of a listing. */
+export const labelCell = (text = "", charsMax: number = labelCharsMax): RichCell =>
+  named(text.length > charsMax ? `${text.slice(0, charsMax).toWellFormed()}…` : text);
 
 export const amountCell = (text: string, isEstimate = false): RichCell => ({
   text: isEstimate ? `≈ ${text}` : text,

@@ -1,10 +1,11 @@
 import { LogError } from "../../../core/base/errors.ts";
 import type { LogEntry } from "../../../prod/clients/common/client-options.ts";
 import type { LogClient } from "../../../prod/clients/log/log-client.ts";
-import type { Cell, Page, TailEvent } from "../../page/api.ts";
+import type { Notice, Page, TailBatch, TailEvent } from "../../page/api.ts";
 import { backwards, type Readable } from "./backwards.ts";
 import { bufferOf, named } from "./cells.ts";
-import { liveTail, recentRows } from "./live-tail.ts";
+import { latestRows, liveTail } from "./live-tail.ts";
+import { groupOutages } from "./outages.ts";
 import { changed, choose, linkTo, numberIn, type Visit } from "./pages.ts";
 import { isForward, type Listed, recordsTable, rowOf, searchField, startField } from "./records.ts";
 
@@ -15,9 +16,15 @@ const listed = (visit: Visit, { index, term, data }: LogEntry): Listed => ({
   describe: () => ({ cells: [`${index}`, `${term}`], link: linkTo(visit, "entry", { index }) }),
 });
 
-function logOf(visit: Visit) {
+function chooseLog(visit: Visit) {
   const logs = visit.snapshot.groups.filter(({ role }) => role === "log");
-  const { chosen, tabs } = choose(visit, "log", logs, ({ name }) => name);
+  return choose(visit, "log", logs, ({ name }) => name);
+}
+
+export const logOutages = (visit: Visit): readonly Notice[] => groupOutages(chooseLog(visit).chosen);
+
+function logOf(visit: Visit) {
+  const { chosen, tabs } = chooseLog(visit);
   return { client: visit.clients.log(chosen, visit.signal), tabs };
 }
 
@@ -46,6 +53,11 @@ async function* entriesBetween(
   }
 }
 
+const readable = (visit: Visit, client: LogClient): Readable<Listed> => ({
+  between: (from, to) => entriesBetween(visit, client, from, to),
+  bytesOf: ({ data }) => data.length,
+});
+
 export async function logPage(visit: Visit): Promise<Page> {
   const { signal, query } = visit;
   const { client, tabs: logs } = logOf(visit);
@@ -67,14 +79,13 @@ export async function logPage(visit: Visit): Promise<Page> {
     fields: [searchField(listing, "Search the entries"), startField(listing, "from", "From index")],
   };
   if (isTail) return { ...page, tail: { head, link: linkTo(visit, "tail/log") }, tables: [] };
-  const log: Readable<Listed> = {
-    between: (from, to) => entriesBetween(visit, client, from, to),
-    bytesOf: ({ data }) => data.length,
-  };
-  const entries = isForward(visit)
-    ? log.between(Math.max(first, numberIn(visit, "from") ?? 0), end)
-    : backwards(log, { first, end: Math.min(end, (numberIn(visit, "until") ?? end) + 1) });
-  return { ...page, tables: [await recordsTable(listing, { title: "Entries", head }, entries)] };
+  async function* entries(): AsyncGenerator<Listed> {
+    const log = readable(visit, client);
+    yield* isForward(visit)
+      ? log.between(Math.max(first, numberIn(visit, "from") ?? 0), end)
+      : backwards(log, { first, end: Math.min(end, (numberIn(visit, "until") ?? end) + 1) });
+  }
+  return { ...page, tables: [await recordsTable(listing, { title: "Entries", head }, entries())] };
 }
 
 export async function entryPage(visit: Visit): Promise<Page> {
@@ -89,21 +100,28 @@ export async function entryPage(visit: Visit): Promise<Page> {
       ["Bytes", data.length],
     ],
     payload: bufferOf(data).toString("base64"),
+    fileName: `entry-${index}`,
+    isFixed: true,
     tables: [],
   };
 }
 
+/** Its cursor is the next index. */
 export function logTail(visit: Visit): AsyncIterable<TailEvent> {
   const { signal } = visit;
   const { client } = logOf(visit);
-  return liveTail(async () => {
-    const end = (await client.readIndex({ signal })) + 1;
-    const from = Math.max(await firstIndexOf(client, signal), end - recentRows);
-    async function* later(): AsyncGenerator<readonly Cell[]> {
-      for await (const entry of client.tail({ from: end, signal })) yield rowOf(listed(visit, entry));
-    }
-    const recent: (readonly Cell[])[] = [];
-    for await (const entry of entriesBetween(visit, client, from, end)) recent.push(rowOf(entry));
-    return { recent, later: later() };
-  }, signal);
+  return liveTail(visit, {
+    async latest(after, rowsMax): Promise<TailBatch> {
+      const end = (await client.readIndex({ signal })) + 1;
+      const first = await firstIndexOf(client, signal);
+      const next = numberIn({ view: visit.view, query: { after: after ?? "" } }, "after") ?? first;
+      const entries = backwards(readable(visit, client), { first: Math.max(first, next), end });
+      const { rows, hasMore } = await latestRows(entries, rowsMax);
+      return { rows, isAfterGap: hasMore || next < first, cursor: `${end}` };
+    },
+    async *follow(after): AsyncGenerator<TailBatch> {
+      for await (const entry of client.tail({ from: Number(after), signal }))
+        yield { rows: [rowOf(listed(visit, entry))], isAfterGap: false, cursor: `${entry.index + 1}` };
+    },
+  });
 }

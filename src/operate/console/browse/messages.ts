@@ -1,47 +1,63 @@
 import { mebibyte } from "../../../core/base/units.ts";
-import { propertyNames, sysFlags } from "../../../core/broker/protocol/codes.ts";
-import {
-  messageId,
-  propertiesOf,
-  propertyOf,
-  type StoredMessage,
-} from "../../../core/broker/protocol/message.ts";
+import { propertyNames } from "../../../core/broker/protocol/codes.ts";
+import { messageId, propertiesOf, type StoredMessage } from "../../../core/broker/protocol/message.ts";
 import { toClientOffset, toQueueOffset } from "../../../core/broker/protocol/offset-gaps.ts";
+import { jobOf } from "../../../core/queue/job-format.ts";
 import { plainBody } from "../../../prod/clients/queues/compression.ts";
+import { errorText } from "../../../prod/clients/queues/recorded-errors.ts";
 import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
-import { type Queue, retained, type TopicRow } from "../../../prod/servers/broker/admin-responses.ts";
-import type { Page, RichCell, Table } from "../../page/api.ts";
+import type { Queue, TopicRow } from "../../../prod/servers/broker/admin-responses.ts";
+import type { RichCell, Table } from "../../page/api.ts";
 import { backwards, type Readable, windowBytesMax } from "./backwards.ts";
-import { Brokers, storedBytesOf } from "./brokers.ts";
-import { bufferOf, named, timeCell } from "./cells.ts";
+import { type Brokers, storedBytesOf } from "./brokers.ts";
+import { named } from "./cells.ts";
+import { type Columns, columnsOf, deadLetterGroupOf, type Found } from "./message-columns.ts";
 import { linkTo, numberIn, type Visit } from "./pages.ts";
-import { isForward, type Listed, recordsTable, searchField, startField } from "./records.ts";
+import { isForward, type Listed, recordsTable } from "./records.ts";
 
-type Queues = readonly (Queue & TopicRow)[];
+export type Queues = readonly (Queue & TopicRow)[];
+type Pulled = Omit<Found, "queue">;
+
+export interface ListingOptions {
+  /** By default, those of the visit's topic. */
+  readonly columns?: Columns;
+  /** The group whose dead letters are listed. Their states are then read too. */
+  readonly statesFor?: string | undefined;
+  readonly isHidden?: (pulled: Pulled) => boolean;
+}
 
 /** A listing holds at least one message of each queue in memory. */
 export const mergedQueuesMax = 128;
 const pulledMax = 1_024;
-const labelCharsMax = 60;
 /** A body that is larger when decompressed is shown as it is stored. */
-const plainBytesMax = 16 * mebibyte;
-/** Brokers add the first three to every message, and producers the last. */
-const routineProperties = ["CLUSTER", "MSG_REGION", "TRACE_ON", "WAIT"];
-const timeProperties: readonly string[] = [propertyNames.deliverAtMs, propertyNames.dueAtMs];
-const labels: ReadonlyMap<string, string> = new Map([
-  [propertyNames.uniqueId, "Message id"],
-  [propertyNames.keys, "Keys"],
-  [propertyNames.tag, "Tag"],
-]);
-
-const labelCell = (text = ""): RichCell =>
-  named(text.length > labelCharsMax ? `${text.slice(0, labelCharsMax)}…` : text);
+export const plainBytesMax: number = 16 * mebibyte;
+/** They are not shown as properties. Brokers add the first three to every message, and producers the fourth. */
+export const routineProperties: readonly string[] = [
+  "CLUSTER",
+  "MSG_REGION",
+  "TRACE_ON",
+  "WAIT",
+  propertyNames.failure,
+];
 
 export const queueCell = (
   visit: Visit,
   { topic, brokerName: broker, queueId: queue }: Queue,
   from?: number,
 ): RichCell => named(`${broker} / ${queue}`, linkTo(visit, "queue", { topic, broker, queue, from }));
+
+export const topicCell = (visit: Visit, topic: string): RichCell =>
+  named(topic, linkTo(visit, "topic", { topic }));
+
+/** The queue that the parameters `topic`, `broker` and `queue` name. @throws CommandFault */
+export async function queueIn(visit: Visit, brokers: Brokers): Promise<Queues[number]> {
+  const { topic = "", broker } = visit.query;
+  const id = numberIn(visit, "queue");
+  const { queues } = await brokers.topic(topic);
+  const queue = queues.find(({ brokerName, queueId }) => brokerName === broker && queueId === id);
+  if (queue === undefined) throw brokers.absence("queue", `queue ${broker} / ${id} of the topic ${topic}`);
+  return queue;
+}
 
 /** The offset in each queue at which the visit's listing starts. A cursor joins them with `_`. */
 async function startsOf(visit: Visit, brokers: Brokers, queues: Queues): Promise<number[]> {
@@ -51,158 +67,96 @@ async function startsOf(visit: Visit, brokers: Brokers, queues: Queues): Promise
   if (!cursor)
     return queues.map(({ minOffset, maxOffset }) => (isForward(visit) ? minOffset : maxOffset - 1));
   const offsets = cursor.replaceAll(",", "").split("_");
-  if (offsets.length !== queues.length)
-    throw new CommandFault("bad-arguments", "The topic's queues have changed. Open the topic again.");
   if (!offsets.every((offset) => /^(-1|\d{1,15})$/.test(offset)))
     throw new CommandFault("bad-arguments", "An offset must be a whole number.");
+  if (offsets.length !== queues.length)
+    throw new CommandFault("bad-arguments", "The topic's queues have changed. Open the topic again.");
   return offsets.map(Number);
 }
 
 async function* between(
   brokers: Brokers,
   queue: Queue,
-  from: number,
-  to: number,
-): AsyncGenerator<StoredMessage, undefined> {
+  { from, to }: { readonly from: number; readonly to: number },
+  statesFor: string | undefined,
+): AsyncGenerator<Pulled, undefined> {
   for (let next = from; next < to;) {
     const messages = await brokers.pull(queue, next, Math.min(pulledMax, to - next));
     const last = messages.at(-1)?.queueOffset ?? -1;
     if (last < next)
       throw new CommandFault("unavailable", "Some messages have just been deleted. Try again.", "later");
-    for (const message of messages) if (message.queueOffset < to) yield message;
+    const states = statesFor === undefined ? [] : await brokers.deadLetterStates(statesFor, queue, messages);
+    for (const [at, message] of messages.entries())
+      if (message.queueOffset < to) yield { message, state: states[at] };
     next = last + 1;
   }
 }
 
-/** Merges the queues by store time. */
-async function* merged(visit: Visit, brokers: Brokers, queues: Queues): AsyncGenerator<Listed> {
+function searchedTextOf(message: StoredMessage): string {
+  const properties = propertiesOf(message.properties);
+  const error = properties.has(propertyNames.failure) ? jobOf(message).failure?.error : undefined;
+  let text = messageId(message.storeHost, message.commitLogOffset);
+  for (const [name, value] of properties) if (!routineProperties.includes(name)) text += `\n${value}`;
+  return error === undefined ? text : `${text}\n${errorText(error)}`;
+}
+
+/** Merges the queues by store time, from the position in the visit's parameters. */
+export async function* mergedMessages(
+  visit: Visit,
+  brokers: Brokers,
+  queues: Queues,
+  { columns = columnsOf(visit.query["topic"] ?? ""), statesFor, isHidden }: ListingOptions = {},
+): AsyncGenerator<Listed> {
+  if (queues.length === 0) return;
   const direction = isForward(visit) ? 1 : -1;
   const starts = await startsOf(visit, brokers, queues);
   const open = async (queue: Queues[number], at: number) => {
     const [{ minOffset: first, maxOffset: end }, offset = 0] = [queue, starts[at]];
     const { gaps = [] } = queue;
     const span = { first: toQueueOffset(gaps, first), end: toQueueOffset(gaps, Math.min(end, offset + 1)) };
-    const source: Readable<StoredMessage> = {
-      between: (from, to) => between(brokers, queue, toClientOffset(gaps, from), toClientOffset(gaps, to)),
-      bytesOf: storedBytesOf,
+    const read = (from: number, to: number) => between(brokers, queue, { from, to }, statesFor);
+    const source: Readable<Pulled> = {
+      between: (from, to) => read(toClientOffset(gaps, from), toClientOffset(gaps, to)),
+      bytesOf: ({ message }) => storedBytesOf(message),
     };
     const rest = isForward(visit)
-      ? between(brokers, queue, Math.max(first, offset), end)
+      ? read(Math.max(first, offset), end)
       : backwards(source, span, windowBytesMax / queues.length);
     return { queue, offset, rest, next: (await rest.next()).value };
   };
   const readers = await Promise.all(queues.map(open));
-  const precedes = (a: StoredMessage, b: StoredMessage): boolean =>
+  const precedes = ({ message: a }: Pulled, { message: b }: Pulled): boolean =>
     direction * (a.storedAt - b.storedAt || a.commitLogOffset - b.commitLogOffset) < 0;
-  const hasOneGroup = new Set(queues.map(({ brokerName }) => brokerName)).size === 1;
   for (;;) {
     const reader = readers.reduce((best, other) =>
       other.next && (!best.next || precedes(other.next, best.next)) ? other : best,
     );
-    const { queue, next: message } = reader;
-    if (message === undefined) return;
-    const properties = propertiesOf(message.properties);
-    let searched = messageId(message.storeHost, message.commitLogOffset);
-    for (const [name, value] of properties) if (!routineProperties.includes(name)) searched += `\n${value}`;
+    const { next: pulled } = reader;
+    if (pulled === undefined) return;
+    const { message } = pulled;
+    const { topic, brokerName: broker, queueId: queue } = reader.queue;
     yield {
       cursor: readers.map(({ offset }) => offset).join("_"),
       data: plainBody(message, plainBytesMax),
-      properties: searched,
-      describe: () => describe(visit, queue, message, hasOneGroup),
+      properties: visit.query["search"] ? searchedTextOf(message) : "",
+      isHidden: isHidden?.(pulled) ?? false,
+      describe: () => ({
+        cells: columns.cellsOf({
+          ...pulled,
+          queue: brokers.hasOneGroup ? `${queue}` : `${broker} / ${queue}`,
+        }),
+        link: linkTo(visit, "message", { topic, broker, queue, offset: message.queueOffset }),
+      }),
     };
     reader.offset = message.queueOffset + direction;
     reader.next = (await reader.rest.next()).value;
   }
 }
 
-function describe(
-  visit: Visit,
-  { topic, brokerName: broker, queueId: queue }: Queue,
-  { storedAt, queueOffset: offset, properties }: StoredMessage,
-  hasOneGroup: boolean,
-): ReturnType<Listed["describe"]> {
-  const keysAndTag = [propertyNames.keys, propertyNames.tag].map((name) =>
-    labelCell(propertyOf(properties, name)),
-  );
-  return {
-    cells: [
-      timeCell(storedAt),
-      named(hasOneGroup ? `${queue}` : `${broker} / ${queue}`),
-      `${offset}`,
-      ...keysAndTag,
-    ],
-    link: linkTo(visit, "message", { topic, broker, queue, offset }),
-  };
-}
-
+/** The messages of the visit's topic. */
 export function messagesTable(visit: Visit, brokers: Brokers, queues: Queues): Promise<Table> {
-  const head = ["Stored", "Queue", "Offset", "Keys", "Tag", "Size", "Body"];
-  return recordsTable(visit, { title: "Messages", head }, merged(visit, brokers, queues));
-}
-
-async function queueOf(visit: Visit) {
-  const { topic = "", broker } = visit.query;
-  const brokers = new Brokers(visit);
-  const id = numberIn(visit, "queue");
-  const queue = (await brokers.topic(topic)).queues.find(
-    ({ brokerName, queueId }) => brokerName === broker && queueId === id,
-  );
-  if (queue === undefined) throw new CommandFault("no-such-queue", `The topic ${topic} has no such queue.`);
-  return {
-    brokers,
-    queue,
-    trail: [named("Topics", linkTo(visit, "topics")), named(topic, linkTo(visit, "topic", { topic }))],
-  };
-}
-
-export async function queuePage(visit: Visit): Promise<Page> {
-  const { brokers, queue, trail } = await queueOf(visit);
-  return {
-    trail: [...trail, named(queueCell(visit, queue).text)],
-    facts: [
-      ["Messages", retained(queue)],
-      ["First offset", queue.minOffset],
-      ["Next offset", queue.maxOffset],
-    ],
-    fields: [
-      searchField(visit, "Search the messages"),
-      startField(visit, "from", "From offset"),
-      startField(visit, "time", "From time"),
-    ],
-    tables: [await messagesTable(visit, brokers, [queue])],
-  };
-}
-
-export async function messagePage(visit: Visit): Promise<Page> {
-  const { brokers, queue, trail } = await queueOf(visit);
-  const offset = numberIn(visit, "offset") ?? 0;
-  const [message] = await brokers.pull(queue, offset, 1);
-  if (message?.queueOffset !== offset)
-    throw new CommandFault("no-such-message", `The queue has no message at offset ${offset}.`);
-  const { storedAt, bornAt, bornHost, storeHost, commitLogOffset, reconsumed, sysFlag, body } = message;
-  const data = plainBody(message, plainBytesMax);
-  return {
-    trail: [...trail, named(`offset ${offset}`)],
-    facts: [
-      ["Queue", queueCell(visit, queue, offset)],
-      ["Sent", timeCell(bornAt)],
-      ["Stored", timeCell(storedAt)],
-      ["Producer", `${bornHost.ip}:${bornHost.port}`],
-      ["Bytes", data.length],
-      ["Compressed bytes", (sysFlag & sysFlags.compressed) === 0 ? "" : body.length],
-      ["Retries", reconsumed || ""],
-      ["Offset id", messageId(storeHost, commitLogOffset)],
-      ...[...propertiesOf(message.properties)]
-        .filter(([name]) => !routineProperties.includes(name))
-        .map(
-          ([name, value]) =>
-            [
-              labels.get(name) ?? named(name).text,
-              (timeProperties.includes(name) && timeCell(Number(value))) || named(value),
-            ] as const,
-        ),
-    ],
-    payload: bufferOf(data).toString("base64"),
-    tables: [],
-  };
+  const { topic = "" } = visit.query;
+  const options = { columns: columnsOf(topic, true), statesFor: deadLetterGroupOf(topic) };
+  const table = { title: "Messages", head: options.columns.head };
+  return recordsTable(visit, table, mergedMessages(visit, brokers, queues, options));
 }

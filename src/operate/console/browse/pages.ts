@@ -7,7 +7,10 @@ import type { BrowserClients } from "./clients.ts";
 
 /** A request for a page. */
 export interface Visit extends Link {
+  /** It is replaced by the latest one while a live tail runs. */
   readonly snapshot: Snapshot;
+  /** Whether the visitor has the page already, and needs only its figures, without a listing of records. */
+  readonly isRefresh?: boolean;
   readonly clients: BrowserClients;
   /** Aborted when the request has ended. */
   readonly signal: AbortSignal;
@@ -65,9 +68,34 @@ export function pageOf<T>(
   return { items, paging: { text, steps } };
 }
 
+/** A tab for each value of the parameter `show`. */
+export const tabsOf = (
+  { view, query }: Link,
+  shown: string,
+  titles: { readonly [show: string]: string },
+): readonly RichCell[] =>
+  Object.entries(titles).map(([show, title]) =>
+    named(title, show === shown ? undefined : { view, query: { ...query, show } }),
+  );
+
 export function filtered({ query }: Link, names: readonly string[]): readonly string[] {
   const filter = query["filter"]?.toLowerCase();
   return filter === undefined ? names : names.filter((name) => name.toLowerCase().includes(filter));
+}
+
+/** The names of the visit's tab. Internal ones have their own. */
+export function namesShown(
+  visit: Link,
+  all: readonly string[],
+  internal: RegExp,
+): { readonly names: readonly string[]; readonly tabs: readonly RichCell[] } {
+  const isInternal = visit.query["show"] === "internal";
+  const of = (wanted: boolean) => filtered(visit, all).filter((name) => internal.test(name) === wanted);
+  const tab = (text: string, wanted: boolean) => {
+    const link = changed(visit, { offset: undefined, show: wanted ? "internal" : undefined });
+    return named(`${text} (${count(of(wanted).length)})`, wanted === isInternal ? undefined : link);
+  };
+  return { names: of(isInternal), tabs: [tab("Application", false), tab("Internal", true)] };
 }
 
 export const filterField = (visit: Link, label: string): Field => ({

@@ -1,9 +1,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { mebibyte } from "../../../core/base/units.ts";
-import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
+import { commandFaultOf } from "../../../prod/platform/process/command-fault.ts";
+import { capital } from "../../inspect/diagnose/wording.ts";
 import type { Cell, Field, Link, Table } from "../../page/api.ts";
-import { bufferOf, dataCell, matchCell, sizeCell } from "./cells.ts";
+import { bufferOf, dataCell, matchCell, named, sizeCell } from "./cells.ts";
 import { changed, pageRows, type Visit } from "./pages.ts";
+import { searchPattern } from "./search-pattern.ts";
 
 /** An entry of a log, a record of a stream or a message of a topic. */
 export interface Listed {
@@ -12,6 +14,8 @@ export interface Listed {
   readonly data: Uint8Array;
   /** Further text to search. */
   readonly properties?: string;
+  /** A record that the listing reads, but does not show. */
+  readonly isHidden?: boolean;
   /** The columns before its size and data, and its own page. A search needs them for few records. */
   describe(): { readonly cells: readonly Cell[]; readonly link: Link };
 }
@@ -22,7 +26,6 @@ export const scanLimits: Readonly<Record<"records" | "bytes" | "ms", number>> = 
   bytes: 64 * mebibyte,
   ms: 3_000,
 };
-const searchCharsMax = 200;
 const noPosition = { from: undefined, until: undefined, time: undefined };
 
 /** A listing goes forward from the parameter `from` or `time`, and otherwise backward from `until` or the end. */
@@ -46,41 +49,14 @@ export const startField = (listing: Link, name: "from" | "time", label: string):
   isTime: name === "time",
 });
 
-/** It matches the text literally, in any case. */
-function patternOf({ query: { search } }: Link): RegExp | undefined {
-  if (!search) return undefined;
-  if (search.length > searchCharsMax)
-    throw new CommandFault("bad-arguments", `Search for at most ${searchCharsMax} characters.`);
-  return new RegExp(RegExp.escape(search), "iu");
-}
-
 /** One page of the records, or of those that contain the parameter `search`. */
 export async function recordsTable(
   visit: Visit,
-  { title, head }: Pick<Table, "title" | "head">,
+  { title, head, empty }: Pick<Table, "title" | "head"> & { readonly empty?: string },
   records: AsyncIterable<Listed>,
 ): Promise<Table> {
-  const pattern = patternOf(visit);
-  const deadline = performance.now() + scanLimits.ms;
-  const rows: (readonly Cell[])[] = [];
-  let [read, bytes, turnEnd] = [0, 0, mebibyte];
-  let more: Link | undefined;
-  for await (const record of records) {
-    visit.signal.throwIfAborted();
-    const isLate = pattern !== undefined && read > 0 && performance.now() > deadline;
-    if (rows.length === pageRows || read === scanLimits.records || bytes >= scanLimits.bytes || isLate) {
-      more = changed(visit, { ...noPosition, [isForward(visit) ? "from" : "until"]: record.cursor });
-      break;
-    }
-    const { data, properties = "" } = record;
-    const match = pattern?.exec(bufferOf(data).toString());
-    if (match !== null || pattern?.test(properties)) rows.push(rowOf(record, match));
-    read += 1;
-    bytes += data.length + properties.length;
-    // One response of a broker may hold many compressed bodies.
-    if (bytes >= turnEnd) turnEnd = await nextTurn(bytes + mebibyte);
-  }
-  const { from, until, time } = visit.query;
+  const { from, until, time, search } = visit.query;
+  const noun = title?.toLowerCase();
   const steps = [
     {
       text: "Newest first",
@@ -88,14 +64,57 @@ export async function recordsTable(
     },
     { text: "Oldest first", link: from === "" ? undefined : changed(visit, { ...noPosition, from: "" }) },
   ];
-  const empty = pattern === undefined ? `There are no ${title?.toLowerCase()} here.` : "";
-  return {
+  const unsearched = {
+    text: `The search began at the chosen position, so it left out any ${isForward(visit) ? "earlier" : "later"} ${noun}.`,
+    all: named(`Search all ${noun}`, changed(visit, noPosition)),
+  };
+  const table: Table = {
     title,
     head,
-    rows,
-    empty,
-    more,
-    searched: pattern && read,
+    rows: [],
+    empty: empty ?? `There are no ${noun} here.`,
+    unsearched: search && (from || until || time) ? unsearched : undefined,
     paging: { text: "", steps, isChoice: true },
+    isListing: true,
   };
+  if (visit.isRefresh) return table;
+  try {
+    return { ...table, ...(await scan(visit, records)) };
+  } catch (error) {
+    // The page keeps its fields, so that the visitor can correct a typo.
+    const { code, message } = commandFaultOf(error);
+    if (code !== "bad-arguments") throw error;
+    return { ...table, failure: capital(message) };
+  }
+}
+
+async function scan(
+  visit: Visit,
+  records: AsyncIterable<Listed>,
+): Promise<Pick<Table, "rows" | "more" | "searched">> {
+  const pattern = searchPattern(visit.query["search"] ?? "");
+  const deadline = performance.now() + scanLimits.ms;
+  const rows: (readonly Cell[])[] = [];
+  let [read, searched, bytes, turnEnd] = [0, 0, 0, mebibyte];
+  let more: Link | undefined;
+  for await (const record of records) {
+    visit.signal.throwIfAborted();
+    const { data, properties = "", isHidden = false } = record;
+    const isLate = (pattern !== undefined || isHidden) && read > 0 && performance.now() > deadline;
+    const isFull = rows.length === pageRows && !isHidden;
+    if (isFull || read === scanLimits.records || bytes >= scanLimits.bytes || isLate) {
+      more = changed(visit, { ...noPosition, [isForward(visit) ? "from" : "until"]: record.cursor });
+      break;
+    }
+    if (!isHidden) {
+      const match = pattern?.exec(bufferOf(data).toString());
+      if (match !== null || pattern?.test(properties)) rows.push(rowOf(record, match));
+      searched += 1;
+    }
+    read += 1;
+    bytes += data.length + properties.length;
+    // One response of a broker may hold many compressed bodies.
+    if (bytes >= turnEnd) turnEnd = await nextTurn(bytes + mebibyte);
+  }
+  return { rows, more, searched: pattern && searched };
 }

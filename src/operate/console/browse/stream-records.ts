@@ -3,10 +3,10 @@ import { sequenceOfName } from "../../../core/stream/segment.ts";
 import type { StreamClient } from "../../../prod/clients/streams/stream-client.ts";
 import type { ReadStreamOptions, StreamRecord } from "../../../prod/clients/streams/stream-options.ts";
 import { formatDlsn, parseDlsn } from "../../../prod/index.ts";
-import type { Cell } from "../../page/api.ts";
+import type { TailBatch } from "../../page/api.ts";
 import { backwards, type Readable } from "./backwards.ts";
 import { timeCell } from "./cells.ts";
-import { type Followed, recentRows } from "./live-tail.ts";
+import { type Followed, latestRows } from "./live-tail.ts";
 import { linkTo, numberIn, type Visit } from "./pages.ts";
 import { isForward, type Listed, rowOf } from "./records.ts";
 import { type StreamFigures, timeOfTxid } from "./stream-figures.ts";
@@ -16,17 +16,25 @@ export const recordHead: readonly string[] = ["Position", "Time or txid", "Size"
 const recordOverheadBytes = 200;
 
 /** Reads one stream in either direction. */
-export class StreamRecords {
+export class StreamRecords implements Followed {
   private readonly visit: Visit;
   private readonly client: StreamClient;
   private readonly figures: StreamFigures;
   private readonly name: string;
+  /** A tail's cursor is this, and the position of the last record shown, if any. A stream that is created again has another. */
+  private readonly cursorPrefix: string;
 
-  constructor(visit: Visit, client: StreamClient, figures: StreamFigures, name: string) {
+  constructor(
+    visit: Visit,
+    client: StreamClient,
+    figures: StreamFigures,
+    { name, createdAt }: { readonly name: string; readonly createdAt: number },
+  ) {
     this.visit = visit;
     this.client = client;
     this.figures = figures;
     this.name = name;
+    this.cursorPrefix = `${createdAt}@`;
   }
 
   /** A visitor must not fence or close the ledger of a writer that has died. */
@@ -94,18 +102,37 @@ export class StreamRecords {
     for await (const record of records) yield this.listed(record);
   }
 
-  async end(): Promise<Followed> {
-    const recent: (readonly Cell[])[] = [];
-    let last: Dlsn | undefined;
-    for await (const record of this.backward()) {
-      last ??= record.dlsn;
-      if (recent.unshift(rowOf(this.listed(record))) === recentRows) break;
-    }
-    return { recent, later: this.follow(last) };
+  private positionOf(cursor = ""): Dlsn | undefined {
+    const position = cursor.startsWith(this.cursorPrefix) ? cursor.slice(this.cursorPrefix.length) : "";
+    return position === "" ? undefined : parseDlsn(position);
   }
 
-  private async *follow(after: Dlsn | undefined): AsyncGenerator<readonly Cell[]> {
-    for await (const record of this.client.tail(this.name, { after, signal: this.visit.signal }))
-      yield rowOf(this.listed(record));
+  async latest(after: string | undefined, rowsMax: number): Promise<TailBatch> {
+    const shown = this.positionOf(after);
+    let last: Dlsn | undefined;
+    // A truncation may have deleted the last record shown, and later ones.
+    let isJoined = shown === undefined;
+    async function* unseen(stream: StreamRecords): AsyncGenerator<Listed> {
+      for await (const record of stream.backward()) {
+        if (shown !== undefined && compareDlsn(record.dlsn, shown) <= 0) {
+          isJoined = true;
+          return;
+        }
+        last ??= record.dlsn;
+        yield stream.listed(record);
+      }
+    }
+    const { rows, hasMore } = await latestRows(unseen(this), rowsMax);
+    const isAfterGap = hasMore || (!isJoined && rows.length > 0);
+    last ??= shown;
+    return { rows, isAfterGap, cursor: this.cursorPrefix + (last === undefined ? "" : formatDlsn(last)) };
+  }
+
+  async *follow(after: string): AsyncGenerator<TailBatch> {
+    const options = { after: this.positionOf(after), signal: this.visit.signal };
+    for await (const record of this.client.tail(this.name, options)) {
+      const listed = this.listed(record);
+      yield { rows: [rowOf(listed)], isAfterGap: false, cursor: this.cursorPrefix + listed.cursor };
+    }
   }
 }

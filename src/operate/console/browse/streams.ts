@@ -6,9 +6,10 @@ import { checkName } from "../../../prod/clients/streams/stream-input.ts";
 import { formatDlsn, parseDlsn } from "../../../prod/index.ts";
 import { CommandFault } from "../../../prod/platform/process/command-fault.ts";
 import type { Namespace } from "../../inspect/snapshot.ts";
-import type { Cell, Page, RichCell, Table, TailEvent } from "../../page/api.ts";
+import type { Cell, Notice, Page, RichCell, Table, TailEvent } from "../../page/api.ts";
 import { bufferOf, muted, named, sizeCell, timeCell } from "./cells.ts";
 import { liveTail } from "./live-tail.ts";
+import { namespaceOutages } from "./outages.ts";
 import {
   changed,
   choose,
@@ -18,6 +19,7 @@ import {
   linkTo,
   pageOf,
   rowOr,
+  tabsOf,
   type Visit,
 } from "./pages.ts";
 import { recordsTable, searchField, startField } from "./records.ts";
@@ -26,6 +28,9 @@ import { recordHead, StreamRecords } from "./stream-records.ts";
 
 const namespaceOf = (visit: Visit) =>
   choose(visit, "namespace", visit.snapshot.namespaces, ({ path }) => path);
+
+export const streamOutages = (visit: Visit): readonly Notice[] =>
+  namespaceOutages(namespaceOf(visit).chosen, visit.snapshot);
 
 function nameIn({ query }: Visit): string {
   const name = query["name"] ?? "";
@@ -95,20 +100,22 @@ async function streamOf(visit: Visit) {
   const stat = await session.stat(`${namespace.path}/${name}/${partition}`);
   if (stat === undefined) throw new CommandFault("no-such-stream", `There is no stream ${name}.`);
   const figures = new StreamFigures(visit, session, namespace);
-  const records = new StreamRecords(visit, clients.stream(namespace, signal), figures, name);
+  const records = new StreamRecords(visit, clients.stream(namespace, signal), figures, {
+    name,
+    createdAt: stat.createdAt,
+  });
   return { namespace, name, stat, figures, records };
 }
 
 export async function streamPage(visit: Visit): Promise<Page> {
   const { namespace, name, stat, figures, records } = await streamOf(visit);
   const shown = visit.query["show"] ?? "tail";
-  const tab = (text: string, show: string): RichCell =>
-    named(text, show === shown ? undefined : linkTo(visit, "stream", { name, show }));
+  const titles = { tail: "Live tail", records: "Records", segments: "Segments" };
   const cells = await rowOr(timeCell(stat.createdAt), figures.cells(name));
   const page = {
     trail: trailOf(visit, name),
     facts: ["Created", ...figureNames].map((label, at) => [label, cells[at] ?? ""] as const),
-    tabs: [tab("Live tail", "tail"), tab("Records", "records"), tab("Segments", "segments")],
+    tabs: tabsOf(linkTo(visit, "stream", { name }), shown, titles),
   };
   if (shown === "segments")
     return { ...page, tables: [await segmentsTable(visit, figures, namespace, name)] };
@@ -156,6 +163,8 @@ export async function recordPage(visit: Visit): Promise<Page> {
       ["Bytes", data.length],
     ],
     payload: bufferOf(data).toString("base64"),
+    fileName: `${name}-${position}`,
+    isFixed: true,
     tables: [],
   };
 }
@@ -201,5 +210,5 @@ async function segmentsTable(
 
 export async function* streamTail(visit: Visit): AsyncGenerator<TailEvent> {
   const { records } = await streamOf(visit);
-  yield* liveTail(() => records.end(), visit.signal);
+  yield* liveTail(visit, records);
 }

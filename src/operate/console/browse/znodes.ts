@@ -52,6 +52,7 @@ export async function znodesPage(visit: Visit): Promise<Page> {
       ...(stat.ephemeralOwner === 0n ? [] : [["Ephemeral, of session", owner] as const]),
     ],
     payload: data.length > 0 ? bufferOf(data).toString("base64") : undefined,
+    fileName: parts.at(-1) ?? "root",
     tables: [{ title: "Children", head, rows, empty: emptyText(visit, "It has no children."), paging }],
   };
 }
