@@ -195,13 +195,16 @@ describe("e2e: the commands, console and metrics of consumer groups", function (
       "stuck gets no new messages of mail: it has reached maxUnacknowledgedMessages.\n",
     ]);
     expect(await metric('consumer_stopped{consumer_group="stuck",topic="mail"}')).to.equal(2);
-    expect(textOf((await page("consumer?group=stuck")).facts[0][1])).to.equal("3, stopped");
+    const { facts, notices } = await page("consumer?group=stuck");
+    expect(facts[1]).to.deep.equal(["Waiting", 3]);
+    expect(notices[0].text).to.include("limit of unacknowledged messages of mail");
+    expect(textOf((await page("consumers?filter=stuck")).tables[0].rows[0][1])).to.equal("stopped");
   });
 
   it("counts dead letters whose topic has been deleted", async () => {
     await work("sms", "audit", 1, refuse);
     await rowsOf("delete sms --yes");
     expect(await metric('dead_letters{consumer_group="audit"}')).to.equal(1);
-    expect((await page("consumer?group=audit")).facts[3].map(textOf)).to.deep.equal(["Dead", "1"]);
+    expect((await page("consumer?group=audit")).facts[5].map(textOf)).to.deep.equal(["Dead", "1"]);
   });
 });
