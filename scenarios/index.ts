@@ -25,9 +25,11 @@ import { failover } from "./failover.ts";
 import { growAndMove } from "./grow-and-move.ts";
 import { growAndMoveLog } from "./grow-and-move-log.ts";
 import { idle } from "./idle.ts";
+import { jobClients } from "./job-clients.ts";
 import { jobQueue } from "./job-queue.ts";
 import { jobRepair } from "./job-repair.ts";
 import { jobRetention } from "./job-retention.ts";
+import { jobs } from "./jobs.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
 import { leases } from "./leases.ts";
@@ -122,6 +124,8 @@ export const scenarios: readonly Scenario[] = [
   programUpgrade,
   events,
   eventClients,
+  jobs,
+  jobClients,
   logClients,
   ledgerClients,
   streamClients,

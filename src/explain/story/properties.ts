@@ -77,6 +77,51 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence:
       "An acknowledged append of events is stored once and stays readable, and a refused one is not stored.",
   },
+  "jobs-added-once": {
+    subject: "service",
+    sentence: "A job or a scheduled run is added once, and not at all if its add was refused.",
+  },
+  "jobs-not-lost": {
+    subject: "service",
+    sentence: "An acknowledged job exists until a worker finishes it, and a scheduler always has a next run.",
+  },
+  "jobs-in-call-order": {
+    subject: "service",
+    sentence: "The adds of one client take effect in the order of its calls.",
+  },
+  "jobs-start-on-time": {
+    subject: "service",
+    sentence: "A job starts only when it is due, and a parent only after its children.",
+  },
+  "one-job-lock": {
+    subject: "service",
+    sentence:
+      "A job has at most one valid lock, only its holder changes the job's state, and it is finished once.",
+  },
+  "locks-outlast-failures": {
+    subject: "service",
+    sentence: "Neither an outage, a failover nor a wrong clock ends a job's lock or makes the job stall.",
+  },
+  "job-limits": {
+    subject: "service",
+    sentence: "Concurrency, rate limits, deduplication and the limit of records hold.",
+  },
+  "job-completions": {
+    subject: "service",
+    sentence: "A worker is told whether its completion was stored, and events report it in order.",
+  },
+  "job-payloads": {
+    subject: "service",
+    sentence: "A job's data and its result arrive as they were stored, however old their entries are.",
+  },
+  "job-log-is-bounded": {
+    subject: "service",
+    sentence: "The log of jobs shrinks to about twice the payloads that are still needed.",
+  },
+  "job-calls-succeed": {
+    subject: "service",
+    sentence: "Adds of jobs succeed while the nodes and the link work.",
+  },
   "projection-equals-state": {
     subject: "service",
     sentence: "A projection of the log has exactly the commands that the program has applied.",

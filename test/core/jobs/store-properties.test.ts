@@ -61,9 +61,9 @@ const history = many(stepOf(anyWrite, 4), 100);
 describe("the state machine of jobs, for any calls", function () {
   this.timeout(60_000);
 
-  it("keeps its lists, counts, dependencies and payloads consistent", () => {
+  it("keeps its lists, counts, dependencies and payloads consistent", async () => {
     const succeeded = new Set();
-    fc.assert(
+    await fc.assert(
       fc.property(history, (steps) => {
         const replica = new Replica();
         for (const step of steps) {
@@ -79,12 +79,12 @@ describe("the state machine of jobs, for any calls", function () {
     expect(succeeded.size, "kinds of calls that have succeeded").to.be.above(Object.keys(writes).length - 6);
   });
 
-  it("changes no job in a call that it denies", () => {
+  it("changes no job in a call that it denies", async () => {
     const jobsOf = ({ store }) =>
       JSON.parse(describeStore(store))[2]
         .map((queue) => queue.slice(4))
         .filter((rest) => rest.flat(3).length > 0);
-    fc.assert(
+    await fc.assert(
       fc.property(history, many(anyWrite, 20), (steps, calls) => {
         const replica = new Replica();
         for (const step of steps) replica.run(step);
@@ -106,7 +106,7 @@ describe("the state machine of jobs, for any calls", function () {
     );
   });
 
-  it("restores the state at the start of a snapshot that was written between commands, and then behaves the same", () => {
+  it("restores the state at the start of a snapshot that was written between commands, and then behaves the same", async () => {
     // Each of these takes several chunks.
     const filler = (queue: string) => [
       "addFlow",
@@ -118,7 +118,7 @@ describe("the state machine of jobs, for any calls", function () {
         ]),
       },
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(
         history,
         many(many(stepOf(anyWrite), 6), 6),
@@ -159,14 +159,14 @@ describe("the state machine of jobs, for any calls", function () {
     );
   });
 
-  it("survives malformed calls, and commands with corrupt bytes", () => {
+  it("survives malformed calls, and commands with corrupt bytes", async () => {
     const corruption = fc.record({
       at: fc.oneof(fc.nat(40), fc.nat(2_000)),
       byte: fc.nat(255),
       cut: fc.constantFrom(0, 0, 1, 300),
     });
     const step = fc.tuple(stepOf(fc.oneof(anyWrite, spoiled(anyWrite))), corruption);
-    fc.assert(
+    await fc.assert(
       fc.property(many(step, 30), (steps) => {
         const replica = new Replica();
         for (const [one, { at, byte, cut }] of steps) {
@@ -184,9 +184,9 @@ describe("the state machine of jobs, for any calls", function () {
     );
   });
 
-  it("answers or refuses any query, without a change", () => {
+  it("answers or refuses any query, without a change", async () => {
     const query = fc.oneof(many(anyRead, 4), many(anyRead, 128), many(spoiled(anyRead), 2), fc.jsonValue());
-    fc.assert(
+    await fc.assert(
       fc.property(history, many(query, 12), (steps, queries) => {
         const replica = new Replica();
         for (const step of steps) replica.run(step);
@@ -209,8 +209,8 @@ describe("the state machine of jobs, for any calls", function () {
     );
   });
 
-  it("keeps the outcome of a command with the most calls and the longest names within its limit", () => {
-    fc.assert(
+  it("keeps the outcome of a command with the most calls and the longest names within its limit", async () => {
+    await fc.assert(
       fc.property(many(stepOf(anyWrite, 128), 4), (steps) => {
         const replica = new Replica();
         for (const step of steps) replica.run(step);
