@@ -4,7 +4,6 @@ import type { JobPlan } from "#sim/models/jobs/job-run";
 import { JobService } from "#sim/models/jobs/job-service";
 import { program } from "./program.ts";
 
-/** With the operator and the listener, these are more clients than the nodes keep sessions for. */
 const plan: JobPlan = {
   producers: 4,
   workers: 2,

@@ -30,6 +30,7 @@ const areas = [
   "metadata",
   "brokers",
   "members",
+  "jobs",
 ];
 
 /** The checkers that no mutant names, by the test under test/sim that makes them fire with a constructed trace. */
@@ -45,7 +46,6 @@ const constructedTraces: Readonly<Record<string, readonly string[]>> = {
   "models/log/checker/raft/read-only": ["hands-over"],
   "models/log/checker/steady-leader": ["keeps-leading", "needless-refusal"],
   "models/log/program/applied": ["one-snapshot-at-a-time"],
-  "models/log/program/simulate-program": ["woken-queries"],
   "models/stream/stream-model": ["clients-keep-their-order", "end-is-final"],
   "models/system/overload": ["returns-to-idle", "stored-as-reported", "write-order"],
   run: ["determinism"],

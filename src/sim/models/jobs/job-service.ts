@@ -1,12 +1,13 @@
-import { runSteps, type Task } from "../../../core/base/task.ts";
+import { forEachConcurrently, runSteps, type Task } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { pause } from "../../../core/io/pause.ts";
 import { textOf } from "../../../core/jobs/client/reply.ts";
 import type { Cursor, WriteArgument, WriteName } from "../../../core/jobs/format/calls.ts";
 import type { EventRow } from "../../../core/jobs/format/queries.ts";
 import type { NodeLimits } from "../../../core/node/config.ts";
 import type { ClientHost } from "../../engine/scenario.ts";
 import type { ServiceWorld, SimService } from "../../engine/service.ts";
-import { coreNode } from "../log/core-node.ts";
+import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import { droppingResponses } from "../log/program/dropped-responses.ts";
 import type { ModelJob } from "./job-model.ts";
 import { checkStored, JobProducer } from "./job-producer.ts";
@@ -17,6 +18,7 @@ import { JobWorker } from "./job-worker.ts";
 
 const handlersPerWorker = 2;
 const pollInterval = 200 * millisecond;
+const evictionInterval = 1 * second;
 const compactionTimeMax = 10 * second;
 
 /**
@@ -103,6 +105,24 @@ export class JobService implements SimService {
         runSteps(worker.sweep());
       }
     runSteps(this.listen(this.connector(world.client())()));
+    if (plan.hasFaults) runSteps(this.evictSessions(world.client()));
+  }
+
+  /** A client that loses its session while it awaits a response cannot learn the outcome, so a worker repeats the call. */
+  private *evictSessions(host: ClientHost): Task<void> {
+    const { run } = this;
+    const options = { peers: run.world.machines["node"] ?? [], timeout: second };
+    while (run.stage === "producing") {
+      const sessions = Array.from(
+        { length: simulatedLimits.sessionsMax },
+        () => new JobSession(host, options),
+      );
+      yield* forEachConcurrently(sessions, sessions.length, function* (session) {
+        yield* attempt(session.write("wake", "", {}));
+        session.close();
+      });
+      yield* pause(host.clock, evictionInterval);
+    }
   }
 
   /** Follows a queue's events across nodes. It may miss old ones, but sees none twice, and only what has happened. */
