@@ -122,6 +122,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Adds of jobs succeed while the nodes and the link work.",
   },
+  "same-outcomes": {
+    subject: "service",
+    sentence: "Every node computes the same outcome for a command, also after a restart from a snapshot.",
+  },
   "projection-equals-state": {
     subject: "service",
     sentence: "A projection of the log has exactly the commands that the program has applied.",
