@@ -42,7 +42,7 @@ export function checkStore(store: Store): void {
     }
     for (const serial of partsOf.keys())
       assume(
-        store.facts.debris.some(([name, one]) => name === queue.name && one === serial),
+        store.debris.get(String(serial))?.queue === queue.name,
         "the parts of a removed job are collected",
       );
     for (const { value } of parts) hold(value);
@@ -69,7 +69,7 @@ function assume(isTrue: boolean, rule: string): void {
 }
 
 /** The whole state as text, read from the objects and not through a snapshot. */
-export function describeStore({ facts, queues, clients }: Store): string {
+export function describeStore({ facts, queues, clients, debris }: Store): string {
   const described = [...queues.values()].map(
     ({ name, facts, settings, metrics, lists, parts, claims, schedulers, events }) => [
       name,
@@ -81,5 +81,5 @@ export function describeStore({ facts, queues, clients }: Store): string {
       events.toArray(),
     ],
   );
-  return JSON.stringify([facts, clients.ordered.toArray(), described]);
+  return JSON.stringify([facts, [clients, debris].map(({ ordered }) => ordered.toArray()), described]);
 }

@@ -220,3 +220,23 @@ describe("the state machine of jobs, for any calls", function () {
     );
   });
 });
+
+describe("the state machine of jobs, after a removal of many jobs with long logs", () => {
+  it("writes chunks within their limit, and deletes the lines in later commands", () => {
+    const replica = new Replica();
+    const queue = "q".repeat(500);
+    const run = (...calls) => replica.run({ calls, passedMs: 0 });
+    for (let id = 1; id <= 700; id++) {
+      const lines = Array.from({ length: 17 }, () => ["log", queue, { id: String(id), line: "", keep: 0 }]);
+      run(["add", queue, { name: "", data: "", opts: "", timestamp: 0 }], ...lines);
+    }
+    run(["drain", queue, { state: "waiting" }]);
+    const chunks = [...replica.program.snapshot()];
+    for (const { length } of chunks) expect(length).to.be.at.most(snapshotChunkBytesMax);
+    replica.program.restore(chunks);
+    checkStore(replica.store);
+    expect(replica.store.records).to.be.above(500);
+    for (let n = 0; n < 12; n++) run(["wake", queue, {}]);
+    expect(replica.store.records).to.equal(1);
+  });
+});

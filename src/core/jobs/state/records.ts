@@ -111,6 +111,12 @@ export interface Client extends Ranked {
   readonly name: string;
 }
 
+/** A removed job that still has parts, which later commands delete. Its id and its sequence are the job's serial. */
+export interface Debris extends Ranked {
+  readonly id: string;
+  readonly queue: string;
+}
+
 /** Its rank is its time. Events are added in the order of their positions. */
 export interface JobEvent extends Ranked {
   /** Names and values, alternating. */

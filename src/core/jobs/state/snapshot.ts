@@ -5,7 +5,15 @@ import { type FinishedState, type JobState, jobStates, type NewJob } from "../fo
 import type { Metric } from "../format/queries.ts";
 import { Payload, type Text } from "./payloads.ts";
 import type { Queue, QueueFacts } from "./queue.ts";
-import { type Claim, type Client, Job, type JobEvent, type Part, type Scheduler } from "./records.ts";
+import {
+  type Claim,
+  type Client,
+  type Debris,
+  Job,
+  type JobEvent,
+  type Part,
+  type Scheduler,
+} from "./records.ts";
 import { Store, type StoreFacts } from "./store.ts";
 
 /*
@@ -47,6 +55,7 @@ const blankJob = new Job(undefined as never, "", 0);
 type Row =
   | readonly [typeof format, StoreFacts]
   | readonly ["client", Client]
+  | readonly ["debris", Debris]
   | readonly ["queue", name: string, QueueFacts, settings: readonly [string, string][]]
   | readonly ["metric", FinishedState, Metric]
   | readonly [
@@ -99,6 +108,7 @@ export function* snapshotOf(store: Store): Generator<Uint8Array> {
   const frozen = new Map<Queue, FrozenQueue>();
   const formerSlices = new Map<Payload, EntrySlice>();
   const clients = store.clients.snapshot();
+  const debris = store.debris.snapshot();
   const beforeChange = (queue: Queue): void =>
     void (pending.delete(queue) && frozen.set(queue, freeze(queue)));
   store.beforeChange = beforeChange;
@@ -111,6 +121,7 @@ export function* snapshotOf(store: Store): Generator<Uint8Array> {
   function* rows(): Generator<Row> {
     yield [format, store.facts];
     for (const [, client] of clients) yield ["client", client];
+    for (const [, one] of debris) yield ["debris", one];
     for (const queue of queues) {
       beforeChange(queue);
       yield* rowsOf(frozen.get(queue) as FrozenQueue, stored);
@@ -121,6 +132,7 @@ export function* snapshotOf(store: Store): Generator<Uint8Array> {
     yield* chunksOf(rows());
   } finally {
     clients.return?.();
+    debris.return?.();
     for (const { jobs, parts, claims, schedulers } of frozen.values())
       for (const records of [jobs, parts, claims, schedulers]) records.return?.();
     store.beforeChange = undefined;
@@ -225,6 +237,9 @@ export class StoreReader {
         break;
       case "client":
         store.clients.put(row[1]);
+        break;
+      case "debris":
+        store.debris.put(row[1]);
         break;
       case "queue":
         this.queue = store.create(row[1]);

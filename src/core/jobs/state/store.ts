@@ -4,7 +4,7 @@ import { allEventsMax, eventsDefault, eventsSlack, recordsMaxDefault } from "../
 import { Payloads, type Text } from "./payloads.ts";
 import { Queue } from "./queue.ts";
 import { lowest } from "./ranked-set.ts";
-import { type Client, Job, type JobEvent, type Part, partKinds, partRank } from "./records.ts";
+import { type Client, type Debris, Job, type JobEvent, type Part, partKinds, partRank } from "./records.ts";
 import { Table, type Totals } from "./table.ts";
 
 /** What a snapshot stores beside the queues. Times are in milliseconds, and as of the latest command. */
@@ -22,8 +22,6 @@ export interface StoreFacts {
   elapsedMs: number;
   /** The highest wall clock so far, which events carry. */
   eventMs: number;
-  /** Removed jobs that still have parts. Later commands delete those. It is replaced, not edited. */
-  debris: readonly (readonly [queue: string, serial: number])[];
 }
 
 /** The parts that are deleted together with their job. */
@@ -45,12 +43,13 @@ export class Store implements Totals {
     leaseMs: 0,
     elapsedMs: 0,
     eventMs: 0,
-    debris: [],
   };
   readonly payloads: Payloads = new Payloads();
   readonly queues: Map<string, Queue> = new Map();
   /** They do not count as records. */
   readonly clients: Table<Client> = new Table<Client>({ payloads: this.payloads, records: 0 }, () => []);
+  /** Nor do these. */
+  readonly debris: Table<Debris> = new Table<Debris>({ payloads: this.payloads, records: 0 }, () => []);
   /** Queues, jobs, parts, claims and schedulers. */
   records = 0;
   eventCount = 0;
@@ -144,15 +143,16 @@ export class Store implements Totals {
     for (const text of job.texts) this.payloads.release(text);
     this.records -= 1;
     if (queue.parts.size > 0 && this.deleteParts(queue, serial, partsAtOnceMax) === partsAtOnceMax)
-      this.facts.debris = [...this.facts.debris, [queue.name, serial]];
+      this.debris.put({ id: String(serial), queue: queue.name, rank: 0, sequence: serial });
   }
 
   /** Deletes up to `count` parts of removed jobs. */
   collectDebris(count: number): void {
-    for (let first = this.facts.debris[0]; first !== undefined && count > 0; first = this.facts.debris[0]) {
-      const queue = this.open(first[0]);
-      const deleted = queue === undefined ? 0 : this.deleteParts(queue, first[1], count);
-      if (deleted < count) this.facts.debris = this.facts.debris.slice(1);
+    const { debris } = this;
+    for (let { first } = debris.ordered; first !== undefined && count > 0; { first } = debris.ordered) {
+      const queue = this.open(first.queue);
+      const deleted = queue === undefined ? 0 : this.deleteParts(queue, first.sequence, count);
+      if (deleted < count) debris.delete(first.id);
       count -= Math.max(deleted, partsAtOnceMax);
     }
   }
