@@ -240,3 +240,20 @@ describe("the state machine of jobs, after a removal of many jobs with long logs
     expect(replica.store.records).to.equal(1);
   });
 });
+
+describe("a command whose takes fill its outcome", () => {
+  it("still renews locks", () => {
+    const replica = new Replica();
+    const run = (calls) => decodeResults(replica.run({ calls, passedMs: 0 })).results;
+    const job = { name: "", data: "é".repeat(256), opts: "{}", timestamp: 0 };
+    run(Array.from({ length: 128 }, () => ["add", "q", job]));
+    const takes = Array.from({ length: 120 }, () => ["take", "q", { token: "t", lockMs: 1_000 }]);
+    const locks = Array.from({ length: 256 }, () => ["1", "t"]);
+    const results = run([
+      ...takes,
+      ...Array.from({ length: 8 }, () => ["renew", "q", { locks, lockMs: 1_000 }]),
+    ]);
+    expect(results[119]).to.deep.equal({ isDeferred: true });
+    expect(results.slice(120)).to.deep.equal(new Array(8).fill("1".repeat(256)));
+  });
+});

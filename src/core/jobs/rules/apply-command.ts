@@ -8,7 +8,7 @@ import {
   type WriteResult,
 } from "../format/calls.ts";
 import type { DecodedCommand } from "../format/command.ts";
-import { callsMax, textBytesMax } from "../format/limits.ts";
+import { callsMax, renewalsMax, textBytesMax } from "../format/limits.ts";
 import { Payload } from "../state/payloads.ts";
 import type { Store } from "../state/store.ts";
 import { add, addFlow } from "./adding.ts";
@@ -43,6 +43,9 @@ const rules: { readonly [name in WriteName]: Rule<name> } = {
 
 /** What any call may return without reserving space. */
 const smallResultBytes = 112;
+/** A renewal must succeed even after other calls have filled the outcome, so its result is set aside too. */
+const guaranteedBytesOf = (call: unknown): number =>
+  smallResultBytes + (Array.isArray(call) && call[0] === "renew" ? renewalsMax : 0);
 /** The parts of removed jobs, and the expired claims of each opened queue, that one command deletes. */
 const debrisPerCommand = 1_024;
 const claimsPerCommand = 2 * callsMax;
@@ -57,7 +60,8 @@ export function applyCommand(
   entry: { readonly index: number; readonly bytes: number },
 ): Uint8Array {
   const { calls, kind } = command;
-  const execution = new Execution(store, command.callerMs, outcomeBytesMax - smallResultBytes * calls.length);
+  const freeBytes = calls.reduce<number>((bytes, call) => bytes - guaranteedBytesOf(call), outcomeBytesMax);
+  const execution = new Execution(store, command.callerMs, freeBytes);
   if (kind === "disk-full" || kind === "records-full") execution.add({ denied: kind });
   let offset = command.textsAt;
   for (const call of calls) {

@@ -209,7 +209,6 @@ export function renew(
   queue: string,
   { locks, lockMs }: WriteArgument<"renew">,
 ): string {
-  if (!execution.reserve(locks.length)) throw new Denial("invalid");
   const codes = locks.map(([id, token]) => {
     const job = execution.store.find(queue, id);
     if (job?.token !== token || !execution.isLocked(job)) return "0";
