@@ -216,6 +216,19 @@ describe("a group that starts at a time", () => {
     ask(requests.startGroup, "t", { timestamp: Number(timestamp) + 60_000 });
     expect(pop("t").map(({ text }) => text)).to.deep.equal(["new"]);
   });
+
+  it("reports the age of its start for as long as it has progress", () => {
+    const { broker, ask, pop } = setUp();
+    broker.send("t", "old");
+    const start = (more = {}) => ask(requests.startGroup, "t", more).fields;
+    start({ timestamp: Number(start().now) - 60_000 });
+    broker.restart();
+    expect(Number(start().ageMs)).to.be.within(60_000, 70_000);
+    broker.ask(requests.deleteConsumerGroup, { groupName: "g", cleanOffset: "true" });
+    expect(start()).to.have.all.keys("now");
+    pop("t");
+    expect(start()).to.deep.equal({});
+  });
 });
 
 describe("scheduled messages", () => {

@@ -135,10 +135,28 @@ describe("e2e: a broker group that is down", function () {
     for (const name of ["used", "unused"]) expect(await queue.create(name, { queues: 1 })).to.equal(true);
     await Promise.all(keys.map((key) => queue.send("refunds", key, { key })));
     await queue.send("used", "first");
+    const stop = new AbortController();
+    const working = queue.work(
+      "unused",
+      { group: "late", from: "end", signal: stop.signal },
+      () => undefined,
+    );
+    await until(async () => expect((await topic("groups unused")).stdout).to.include("late"));
+    stop.abort();
+    await working;
     await b.start();
     await until(async () => expect(await queuesOf("refunds")).to.have.length(8));
     expect((await topic("create used")).stdout).to.equal("used already exists\n");
     expect(await queue.create("unused", { queues: 1 })).to.equal(true);
     expect([(await queuesOf("used")).length, (await queuesOf("unused")).length]).to.deep.equal([1, 2]);
+  });
+
+  it("lets a group that has started at the end skip no job of a broker group that gains the topic", async () => {
+    const queue = connect();
+    await Promise.all(keys.map((key) => queue.send("unused", key, { key })));
+    expect(messagesIn(await queuesOf("unused"), "b")).to.be.above(0);
+    const seen = new Set();
+    void queue.work("unused", { group: "late", from: "end" }, ({ text }) => void seen.add(text));
+    await until(() => expect(seen.size).to.equal(keys.length));
   });
 });

@@ -23,7 +23,7 @@ import {
   type ScheduleProgress,
   type Sweep,
 } from "./delayed-messages.ts";
-import { Deliveries, type Receipt, type Subscription } from "./deliveries.ts";
+import { Deliveries, type Receipt, type Subscription, subscriptionKey } from "./deliveries.ts";
 import {
   type Carried,
   type ConsumerOffset,
@@ -107,6 +107,8 @@ export class BrokerState implements Application {
   readonly groupMessages: GroupMessages = new GroupMessages(this.tables);
   /** From format 5: the other broker groups that have each topic, and under `clusterPeers`, all others of the cluster. */
   readonly peers: Table<readonly string[]> = this.tables.define("peers");
+  /** From format 5, by `subscriptionKey`: the time from which a group reads a topic, if it has started at one. */
+  readonly startTimes: Table<number> = this.tables.define("start-times");
   readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
   readonly expiredCounts: ExpiredCounts = new ExpiredCounts(this.tables);
   /**
@@ -395,11 +397,12 @@ export class BrokerState implements Application {
       else if (topic === clusterPeers || this.topics.has(topic)) this.peers.set(topic, peers);
   }
 
-  private startGroup({ group, topic, offsets, seenAt }: GroupStart): void {
+  private startGroup({ group, topic, offsets, time, seenAt }: GroupStart): void {
     if (!this.topics.has(topic) || this.readers.groupsOf(topic).has(group)) return;
     // All messages of a topic that has been created again are new.
     const starts = this.deletions.isDeletedSince(topic, seenAt) ? [] : offsets;
     this.deliveries.begin({ group, topic }, (queue) => starts[queue], this.readQueuesOf(topic));
+    this.startTimes.set(subscriptionKey({ group, topic }), time);
     this.readers.add(group, topic);
   }
 
@@ -572,6 +575,7 @@ export class BrokerState implements Application {
         this.groups.setPendingReset({ group, topic, queue }, resetTo);
     }
     this.deliveries.forget(group, topic);
+    this.startTimes.delete(subscriptionKey({ group, topic }));
     if (isOwnDeadLetters({ group, topic }))
       for (const queue of this.queuesOf(topic)) this.groupMessages.revive(queue, 0);
     this.expiredCounts.forget({ group, topic });

@@ -70,6 +70,8 @@ export interface GroupStart {
   readonly group: string;
   readonly topic: string;
   readonly offsets: readonly number[];
+  /** The store time that the offsets stand for, in milliseconds since the Unix epoch. */
+  readonly time: number;
   /** The position of the state in which the leader found the offsets. */
   readonly seenAt: number;
 }

@@ -1,8 +1,10 @@
 import { forEachConcurrently, runSteps, type Task, wait } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { pause } from "../../../core/io/pause.ts";
 import { TopicCreation } from "../../../core/queue/create-topic.ts";
 import { DeadLetters } from "../../../core/queue/dead-letters.ts";
+import { GroupCalls } from "../../../core/queue/group-calls.ts";
 import { GroupControl } from "../../../core/queue/group-control.ts";
 import { Producer } from "../../../core/queue/producer.ts";
 import { Worker } from "../../../core/queue/worker.ts";
@@ -13,13 +15,16 @@ import { plainBrokers, QueueProcess } from "./queue-process.ts";
 
 const topic = "orders";
 const group = "billing";
+const lateGroup = "latecomers";
 const queues = 2;
 const keys = Array.from({ length: 32 }, (_, number) => `customer-${number}`);
+const workerSettings = { topic, group, concurrency: 8, attempts: 1, leaseMs: 5_000 };
 const never = (): boolean => false;
 
 const explanation =
   "While a broker group is down, no key moves to another, and no creation, count or listing succeeds without it, even " +
-  "for a new client after a restart of the name server. Keys use every queue of every group.";
+  "for a new client after a restart of the name server. Keys use every queue of every group. A consumer group " +
+  "that starts at the end does so at the same time in every broker group.";
 
 /** One of two broker groups stops for a while. Every job becomes a dead letter, and shows where it was stored. */
 class GroupOutages extends BrokerGroups {
@@ -28,6 +33,8 @@ class GroupOutages extends BrokerGroups {
   /** The broker group and the queue of each key. */
   private readonly places = new Map<string, string>();
   private stored = 0;
+  /** The jobs that were stored before `lateGroup` started. Undefined until then. */
+  private early: number | undefined;
   private idPrefixes = 0;
   private isDown = false;
   private haveFaultsEnded = false;
@@ -79,6 +86,7 @@ class GroupOutages extends BrokerGroups {
     yield* pause(context.clock, 4 * second);
     // The end of the faults would start the stopped machines.
     while (!this.haveFaultsEnded) yield* pause(context.clock, 300 * millisecond);
+    yield* this.startInSecondGroup(operator);
 
     this.step = "the second group is down";
     const starts: (() => void)[] = [];
@@ -113,12 +121,42 @@ class GroupOutages extends BrokerGroups {
     while (calls > 0) yield* pause(context.clock, 300 * millisecond);
     yield* this.sendAll(producer, 30 * second);
     yield* this.untilAllAreDead(operator);
+    yield* this.workLate(operator);
     this.step = undefined;
   }
 
+  /** As a worker with `from: "end"` does that crashes before it reaches the first broker group. */
+  private *startInSecondGroup({ context }: QueueProcess): Task<void> {
+    const calls = new GroupCalls(context, lateGroup, topic);
+    const { fields } = yield* calls.ask(secondGroupName, requests.startGroup, {});
+    yield* calls.ask(secondGroupName, requests.startGroup, { timestamp: fields["now"] ?? "" });
+    calls.close();
+    this.early = this.stored;
+  }
+
+  private *workLate(process: QueueProcess): Task<void> {
+    const { context } = process;
+    this.step = "a group that has started in one broker group receives the later jobs of both";
+    const ids = new Set<string>();
+    new Worker(
+      context,
+      { ...workerSettings, group: lateGroup, from: "end" },
+      () => String(++this.idPrefixes),
+      {
+        run: ({ id, message }, _, done) => {
+          this.check(message.body[0] === 1, `a group that starts at the end receives the earlier job ${id}`);
+          ids.add(id);
+          process.after(0, () => done({ kind: "completed" }));
+        },
+        warn: () => undefined,
+        ended: (fault) => this.check(false, `the worker ends: ${fault?.message}`),
+      },
+    );
+    while (ids.size < this.stored - (this.early as number)) yield* pause(context.clock, 300 * millisecond);
+  }
+
   private work(process: QueueProcess): void {
-    const settings = { topic, group, concurrency: 8, attempts: 1, leaseMs: 5_000 };
-    new Worker(process.context, settings, () => String(++this.idPrefixes), {
+    new Worker(process.context, workerSettings, () => String(++this.idPrefixes), {
       run: ({ key = "", message }, { brokerGroup }, done) => {
         const place = `queue ${message.queue} of ${brokerGroup}`;
         const former = this.places.getOrInsert(key, place);
@@ -138,10 +176,15 @@ class GroupOutages extends BrokerGroups {
   private sendAll(producer: Producer, timeout: Micros): Task<void> {
     const send = (key: string): Task<void> =>
       wait((done) => {
-        producer.send(topic, { data: new Uint8Array(1), key }, timeout, (error) => {
-          if (error === undefined) this.stored += 1;
-          done(undefined, undefined);
-        });
+        producer.send(
+          topic,
+          { data: Uint8Array.of(Number(this.early !== undefined)), key },
+          timeout,
+          (error) => {
+            if (error === undefined) this.stored += 1;
+            done(undefined, undefined);
+          },
+        );
       });
     return forEachConcurrently(keys, keys.length, send);
   }
