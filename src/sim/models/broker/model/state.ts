@@ -37,7 +37,7 @@ export interface Queued {
   /** In format 5: the latest entry that has carried it forward in its queue. */
   copy?: number;
   /** In format 5, of a retry or a dead letter: its first topic, if that existed. */
-  readonly origin?: string | undefined;
+  origin?: string | undefined;
   /** In format 5: what an operator has done with a dead letter. */
   resolution?: string | undefined;
 }
@@ -396,11 +396,9 @@ export class StateModel {
   }
 
   stateOfLetter({ group, queue, offset }: Letter): string {
-    const { first, all } = this.queue(`%DLQ%${group}`, queue);
-    const letter = all[offset];
+    const letter = this.queue(`%DLQ%${group}`, queue).all[offset];
     if (letter !== undefined && this.deadLetters(group).includes(letter)) return "dead";
-    // A mark is kept with those of its neighbours, for as long as the queue has any of them.
-    return (first < all.length && letter?.resolution) || "consumed";
+    return letter?.resolution ?? "consumed";
   }
 
   private resolveAt(letter: ResolvedLetter, resolution: string): boolean {
@@ -501,6 +499,10 @@ export class StateModel {
     for (const group of groups) this.lose(group, topic, start - undeliveredFrom(this, group, queue));
     if (groups.length === 0 && !keepsUnfinished && !isSystemTopic) this.lose("", topic, start - queue.first);
     queue.first = start;
+    // A mark is kept with those of its 1,024 neighbours, for as long as the queue has any of them.
+    const unmarked = start === queue.all.length ? start : start - (start % 1_024);
+    for (const queued of /^%(RETRY|DLQ)%/.test(topic) ? queue.all.slice(0, unmarked) : [])
+      queued.origin = queued.resolution = undefined;
   }
 
   private trim(trim: Trim): void {
