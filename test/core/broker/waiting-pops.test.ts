@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { millisecond, second } from "#core/base/units";
 import { requests } from "#core/broker/protocol/codes";
+import { joinProperties } from "#core/broker/protocol/message";
 import { toJson } from "#core/broker/state/entries";
 import { sharedProgressFormatVersion } from "#core/storage/format/format";
 import { numbers, PoppingGroup, texts } from "./support/popping-group.ts";
@@ -64,6 +65,23 @@ describe("waiting pops", () => {
     group.sendMany("x", 30, false);
     pass(15 * millisecond);
     expect(answered(pops)).to.have.length(30);
+  });
+
+  it("pass blocked messages without waiting for a take that has claimed the only ready one", () => {
+    const { broker } = group;
+    group.send("a3");
+    group.pop();
+    group.ack(first);
+    group.ack(group.pop({ maxMsgNums: 1 })[0]);
+    broker.appendDelay = 10 * millisecond;
+    for (const text of ["a4", "a5", "a6", "a7", "b1"]) {
+      const fields = { b: "t", e: "0", i: joinProperties([["__SHARDINGKEY", text[0]]]) };
+      broker.peer.post(requests.sendMessageV2, fields, Buffer.from(text));
+    }
+    pass(5 * millisecond);
+    const pops = postMany(2);
+    pass(17 * millisecond);
+    expect(answered(pops).map(texts)).to.deep.equal([["a3"], ["b1"]]);
   });
 
   it("are woken when a backoff ends, also if the wall clock jumps there", () => {

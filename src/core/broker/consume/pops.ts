@@ -253,9 +253,9 @@ export class Pops {
     while (mayTake()) {
       const wanted = Math.min(pending.countMax, popMessagesMax);
       const count = Math.min(plannedMax, wanted + turns.claimed);
-      // A take that goes to retries or to ready messages would leave a long scan unused.
+      // A take that goes to retries or to ready messages would leave a long scan unused. The takes in flight come first.
       const isEager =
-        !turns.isPassing && (turns.hasRetried || state.deliveries.countExpired(pending, this.now) < wanted);
+        !turns.isPassing && (turns.hasRetried || state.deliveries.countExpired(pending, this.now) < count);
       const search = { group, topic, filter, count, firstQueue: turns.firstQueue };
       const plan = yield* this.plan({ ...search, blockedMax: isEager ? blockedMax : count });
       if (!mayTake()) break;
