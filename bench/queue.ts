@@ -1,4 +1,5 @@
 import { command, inSession, printReport } from "./compare/command.ts";
+import { redisStore } from "./jobs/stores.ts";
 import { natsUsage } from "./peers/nats.ts";
 import { bullMq } from "./queue/bullmq.ts";
 import { jetStreamQueue } from "./queue/jetstream.ts";
@@ -25,7 +26,9 @@ export function benchmark(args: readonly string[]): Promise<number> {
       { operation: "idle", bytes, inFlight: 1, pauseMs: idlePauseMs },
     ];
     const peers = [
-      ...[true, false].map((always) => bullMq(concurrency, always)),
+      ...[true, false].map((always) =>
+        bullMq(redisStore(always), concurrency, `BullMQ on ${redisStore(always).name}`),
+      ),
       ...[true, false].map((always) => jetStreamQueue(concurrency, { program, always })),
     ];
     const systems = [quorumlogQueue(concurrency), ...(options.flag("alone") ? [] : peers)];

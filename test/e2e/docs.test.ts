@@ -66,6 +66,7 @@ const runElsewhere = [
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/EVENTS.md", // test/e2e/events-page.test.ts
+  "docs/BULLMQ.md", // test/e2e/package-check.mjs, test/e2e/bullmq.test.ts, test/simulate/bullmq.test.ts
   "docs/QUEUES.md", // test/e2e/broker/queues-page.test.ts
   "docs/LOCKS.md", // test/e2e/locks-page.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts
@@ -92,6 +93,8 @@ const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run bench -- ledger$/, `${oneTurn} --in-flight 1`],
   [/^npm run bench -- stream$/, `${oneTurn} --streams 1 --in-flight 1`],
   [/^npm run bench -- queue$/, `${oneTurn} --in-flight 64`],
+  [/^npm run bench -- jobs$/, `${oneTurn} --concurrency 10`],
+  [/^npm run bench -- jobs-backlog$/, " --jobs 1000 --alone"],
   [/^npm run bench -- sim$/, " --short"],
   [/^npm run bench -- simulate /, " --rounds 1 --short"],
   [/^npm run soak -- fuzz( --short --json)?$/, " --short --inputs 200 --decoder peer-list"],

@@ -5,6 +5,7 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
@@ -209,7 +210,7 @@ function checkSimulate(project) {
 
 /** The files that a page shows, by the name in their first line. */
 function filesIn(page) {
-  const blocks = fs.readFileSync(path.join(root, page), "utf8").matchAll(/```js\n(\/\/ (\S+)\n[^`]+)```/g);
+  const blocks = fs.readFileSync(path.join(root, page), "utf8").matchAll(/```[jt]s\n(\/\/ (\S+)\n.+?)```/gs);
   return Object.fromEntries([...blocks].map(([, text, name]) => [name, text]));
 }
 
@@ -269,6 +270,48 @@ function checkTestRunners() {
     'import { LogClient } from "quorumlog";\ntest("loads", () => new LogClient().close());\n',
   );
   check("Jest as in docs/CLIENT.md", [...runJest, "client.test.js"], /"numPassedTests":1/);
+}
+
+/** Installs what docs/BULLMQ.md names, and runs its first program and its NestJS application. */
+async function checkBullMq() {
+  const cwd = path.join(folder, "bullmq");
+  fs.mkdirSync(cwd);
+  fs.writeFileSync(path.join(cwd, "package.json"), '{ "type": "module" }');
+  for (const [name, text] of Object.entries(filesIn("docs/BULLMQ.md")))
+    fs.writeFileSync(path.join(cwd, name), text);
+  const page = fs.readFileSync(path.join(root, "docs/BULLMQ.md"), "utf8");
+  const tarball = fs.readdirSync(folder).find((name) => name.endsWith(".tgz"));
+  const packages = [...page.matchAll(/^npm install (.*)$/gm)].flatMap(([, names]) => names.split(" "));
+  const wanted = packages.map((name) => (name === "quorumlog" ? `../${tarball}` : name));
+  run("npm install bullmq and NestJS", "npm", ["install", "--no-audit", "--no-fund", ...wanted], { cwd });
+  const said = run("hello.mjs", process.execPath, ["hello.mjs"], { cwd, timeout: sessionMsMax });
+  if (said !== "sent to ada@example.com\n") throw new Error(`hello.mjs printed ${JSON.stringify(said)}`);
+
+  run("compile main.ts", "npx", /^npx (tsc .*)$/m.exec(page)[1].split(" "), { cwd });
+  const env = { ...process.env, PORT: String(basePort) };
+  const child = spawn(process.execPath, ["main.js"], { cwd, env, stdio: ["ignore", "ignore", "inherit"] });
+  const exited = new Promise((resolve) => child.once("exit", resolve));
+  const until = async (route, options, isDone) => {
+    for (const end = Date.now() + 3 * startMsMax; Date.now() < end; await sleep(100)) {
+      const response = await fetch(`http://127.0.0.1:${basePort}${route}`, options).catch(() => undefined);
+      const text = response?.ok ? await response.text() : "";
+      if (isDone(text)) return;
+    }
+    throw new Error(`the NestJS application did not answer ${route} as expected`);
+  };
+  try {
+    await until("/signups/ada", { method: "POST" }, (text) => text === "1");
+    await until("/queues/api/queues?activeQueue=mail&status=completed", {}, (text) =>
+      text.includes("sent to ada"),
+    );
+    await until("/queues", {}, (text) => text.includes("<html"));
+    child.kill("SIGTERM");
+    if ((await Promise.race([exited, sleep(startMsMax, "no exit", { ref: false })])) !== 0)
+      throw new Error("the NestJS application did not exit cleanly");
+    console.log("ok: NestJS and Bull Board");
+  } finally {
+    child.kill("SIGKILL");
+  }
 }
 
 /**
@@ -337,6 +380,7 @@ try {
   run('import "quorumlog/server"', process.execPath, ["server.js"]);
   checkTypes(folder);
   checkTestRunners();
+  await checkBullMq();
   checkSources(packed);
   await withCluster(() => {
     run("npx quorumlog log append", "npx", [

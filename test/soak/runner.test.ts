@@ -246,6 +246,12 @@ describe("npm run soak @slow", () => {
     expect(JSON.parse(stdout)).to.include({ verdict: "pass", healthy: 4_950, reordered: 0 });
   }).timeout(240_000);
 
+  it("runs every job of BullMQ while workers and nodes are killed", () => {
+    const { code, stdout, stderr } = run("jobs", "--short", "--json");
+    expect(code, stdout + stderr).to.equal(0);
+    expect(JSON.parse(stdout)).to.include({ verdict: "pass", ran: 5_000, nodesKilled: 5 });
+  }).timeout(240_000);
+
   it("runs a soak in its thread, and prints one JSON object", () => {
     const { code, stdout } = run(
       "fuzz",

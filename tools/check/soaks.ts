@@ -6,6 +6,7 @@ const inFull = [
   "cluster-upgrade",
   "crash-states",
   "disk-full",
+  "jobs",
   "members",
   "proxy-kills",
   "queue-idle",

@@ -14,12 +14,12 @@ export class Workers<Event> {
   private readonly chunk = Buffer.alloc(2 ** 20);
   private partialLine = "";
 
-  constructor(processes: Processes, program: URL, nameServer: string, count: number) {
+  constructor(processes: Processes, program: URL, servers: string, count: number) {
     const file = processes.path("journal");
     this.journal = fs.openSync(file, "a+");
     processes.onStop(() => fs.closeSync(this.journal));
     this.children = Array.from({ length: count }, (_, at) =>
-      processes.spawn(`worker-${at}`, [process.execPath, fileURLToPath(program), nameServer, file], {
+      processes.spawn(`worker-${at}`, [process.execPath, fileURLToPath(program), servers, file], {
         channel: "stdout",
       }),
     );
