@@ -40,6 +40,7 @@ export async function openJobs<Module extends BullMqModule>(
     const connection = new Connection(link, link.producers);
     // It fails unless the nodes run the program.
     await connection.read("queue", "", {}, () => undefined);
+    await link.connectWorkers();
     return {
       backend: backendFactoryOf(link) as Jobs<Module>["backend"],
       async setRecordsMax(recordsMax) {

@@ -300,9 +300,9 @@ async function checkBullMq() {
     throw new Error(`the NestJS application did not answer ${route} as expected`);
   };
   try {
-    await until("/signups/ada", { method: "POST" }, (text) => text === "1");
+    await until("/signups/grace", { method: "POST" }, (text) => text === "2");
     await until("/queues/api/queues?activeQueue=mail&status=completed", {}, (text) =>
-      text.includes("sent to ada"),
+      text.includes("sent to grace"),
     );
     await until("/queues", {}, (text) => text.includes("<html"));
     child.kill("SIGTERM");

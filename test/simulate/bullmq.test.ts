@@ -44,7 +44,15 @@ describe("an application with BullMQ on quorumlog", function () {
   }))
     it(`completes each acknowledged job once through power losses, on ${where}`, async () => {
       const root = fileURLToPath(new URL("../..", import.meta.url));
-      const { runs } = await simulate({ root, hosts, seed: 1, seconds: 8, faults: { powerLoss: "3s" }, shrink: false, client });
+      const { runs } = await simulate({
+        root,
+        hosts,
+        seed: 1,
+        seconds: 8,
+        faults: { powerLoss: "3s" },
+        shrink: false,
+        client,
+      });
       expect(runs[0].faults["power-loss"]).to.be.above(0);
       const { acknowledged, completed } = runs[0].value;
       expect(acknowledged.length).to.be.above(10);

@@ -247,6 +247,23 @@ describe("the problems of a cluster", () => {
     expect(codes(snapshot)).to.deep.equal(["incomplete"]);
   });
 
+  it("include the limits at which a log refuses the jobs of BullMQ", () => {
+    const severitiesWith = (limits) => {
+      const group = groupOf(three);
+      const jobs = { jobs: { completed: 80, failed: 0 }, recordsMax: 100, ...limits };
+      const servers = group.servers.map((server) => ({ ...server, report: { ...server.report, jobs } }));
+      return overviewOf(snapshotOf({ groups: [{ ...group, servers }] })).problems.map(
+        ({ severity, code }) => `${severity} ${code}`,
+      );
+    };
+    expect(severitiesWith({ records: 84 })).to.deep.equal([]);
+    expect(severitiesWith({ records: 85 })).to.deep.equal(["warning records-full"]);
+    expect(severitiesWith({ records: 100, isDiskShort: true })).to.deep.equal([
+      "critical disk-full",
+      "critical records-full",
+    ]);
+  });
+
   it("include a consumer group that has reached its limit of unacknowledged messages", () => {
     const group = groupOf(three);
     const [first, ...others] = group.servers;

@@ -57,6 +57,12 @@ export class Link {
     return failureError(this.bullmq, error instanceof LogError ? reachability.explain(error, since) : error);
   }
 
+  /** Lets the workers' client discover the nodes now. The given one may be gone when the first worker starts. */
+  connectWorkers(): Promise<unknown> {
+    this.workers.turns.enter();
+    return new Promise((resolve) => this.workers.client.readIndex({ timeout: this.timeout }, resolve));
+  }
+
   /** Lists an attendee until it leaves, or its process has been silent for a while. */
   attend(attendee: Attendee): Promise<void> {
     this.attendees.set(attendee, randomUUID());
