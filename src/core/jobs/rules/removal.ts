@@ -151,6 +151,13 @@ export function removeOpenChildren(
   }
 }
 
+interface ScanStart {
+  readonly queue: string;
+  readonly state: JobState;
+  readonly after: Cursor | undefined;
+  readonly isBackward?: boolean;
+}
+
 /**
  * Visits the jobs of a list in order, from a cursor.
  * @param visit returns false to end, or "later" if the result has no space for the job.
@@ -158,16 +165,13 @@ export function removeOpenChildren(
  */
 export function scan(
   execution: Execution,
-  {
-    queue,
-    state,
-    after,
-  }: { readonly queue: string; readonly state: JobState; readonly after: Cursor | undefined },
+  { queue, state, after, isBackward = false }: ScanStart,
   visit: (job: Job) => boolean | "later",
 ): Cursor | undefined {
   const list = execution.store.open(queue)?.lists[state];
-  for (let cursor: Cursor = after ?? [-Number.MAX_SAFE_INTEGER, -Number.MAX_SAFE_INTEGER]; ;) {
-    const job = list?.after(cursor[0], cursor[1]);
+  const edge = isBackward ? Number.MAX_SAFE_INTEGER : -Number.MAX_SAFE_INTEGER;
+  for (let cursor: Cursor = after ?? [edge, edge]; ;) {
+    const job = isBackward ? list?.before(cursor[0], cursor[1]) : list?.after(cursor[0], cursor[1]);
     if (job === undefined) return undefined;
     const place = cursorOf(job);
     const verdict = execution.step() ? visit(execution.store.edit(job)) : "later";
@@ -176,12 +180,13 @@ export function scan(
   }
 }
 
+/** It begins with the newest waiting job, so it spares those that are added meanwhile. */
 export function drain(
   execution: Execution,
   queue: string,
   { state, after }: WriteArgument<"drain">,
 ): Progress {
-  const next = scan(execution, { queue, state, after }, (job) => {
+  const next = scan(execution, { queue, state, after, isBackward: state === "waiting" }, (job) => {
     if (!isScheduled(job) && !execution.isLocked(job)) drop(execution, job, "cascade");
     return true;
   });

@@ -114,6 +114,7 @@ export function finish(execution: Execution, name: string, call: Finish): WriteR
   if (state === "completed")
     job.returnvalue = store.payloads.replace(job.returnvalue, execution.text(call.returnvalue));
   store.place(job, state, now);
+  if (job.deduplicationId !== undefined) endClaim(execution, job);
   if (job.parent !== undefined) notifyParent(execution, job);
   if (call.keep !== undefined) prune(execution, job, call.keep);
   if (state === "completed")
@@ -121,7 +122,6 @@ export function finish(execution: Execution, name: string, call: Finish): WriteR
   else execution.announce(job, state, "failedReason", job.failedReason ?? "", "prev", "active");
   if (state === "failed" && job.attemptsMade >= (call.attempts ?? 0))
     execution.announce(job, "retries-exhausted", "attemptsMade", String(job.attemptsMade));
-  if (job.deduplicationId !== undefined) endClaim(execution, job);
   if (call.metricPoints !== undefined) count(execution, queue, call);
   const next = taker && take(execution, name, taker);
   const { waiting, prioritized, active } = queue.lists;

@@ -215,11 +215,14 @@ export class ReadingBackend extends BaseBackend {
   }
 
   async getJobSchedulersRange(start: number, end: number, isAscending: boolean): Promise<string[]> {
-    return (
-      await this.readPages("schedulers", { range: rangeOf(start, end, isAscending) }, (row) =>
-        row.map(String),
-      )
-    ).rows.flat();
+    const { rows } = await this.readPages(
+      "schedulers",
+      { range: rangeOf(start, end, isAscending) },
+      (row) => row,
+    );
+    // Schedulers that are due at the same time keep their places in a dashboard.
+    rows.sort(([a, aDue], [b, bDue]) => (isAscending ? 1 : -1) * (aDue - bDue || (a < b ? -1 : 1)));
+    return rows.flat().map(String);
   }
 
   async getJobSchedulersCount(): Promise<number> {
