@@ -38,8 +38,14 @@ export async function openJobs<Module extends BullMqModule>(
   try {
     link = new Link(bullmq, { ...options, ...node?.options }, node?.host);
     const connection = new Connection(link, link.producers);
-    // It fails unless the nodes run the program.
-    await connection.read("queue", "", {}, () => undefined);
+    // A query fails unless the nodes run the program. A new node answers it only after its first write.
+    if (isEmbedded)
+      await connection.write(
+        { name: "wake", queue: "", argument: {} },
+        { command: "openJobs" },
+        () => undefined,
+      );
+    else await connection.read("queue", "", {}, () => undefined);
     await link.connectWorkers();
     return {
       backend: backendFactoryOf(link) as Jobs<Module>["backend"],

@@ -14,7 +14,7 @@ import {
   type WriteName,
   type WriteResult,
 } from "../format/calls.ts";
-import { idMax, queueNameMax } from "../format/limits.ts";
+import { idMax } from "../format/limits.ts";
 import type { ReadArgument, ReadName, ReadResult } from "../format/queries.ts";
 import { CommandSender, type Write } from "./command-sender.ts";
 import { QuerySender } from "./query-sender.ts";
@@ -154,11 +154,11 @@ function lacksTexts(job: JobRow | undefined, texts: Texts): boolean {
   );
 }
 
-/** Why a call is not valid. */
-export const callRules: string = `numbers must be finite, an id may have ${idMax} characters, and a queue's name with its prefix ${queueNameMax}`;
-
 /** One invalid call would make the node refuse the whole query. */
 function checkedRead(call: readonly unknown[]): string {
   if (isReadCall(call)) return JSON.stringify(call);
-  throw new LogError("bad-configuration", `invalid arguments: ${callRules}`);
+  throw new LogError(
+    "bad-configuration",
+    `invalid arguments: numbers must be finite, and an id may have ${idMax} characters`,
+  );
 }

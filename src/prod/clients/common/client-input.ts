@@ -145,7 +145,7 @@ const timeoutMsMax = 2 ** 31 - 1;
 /** @throws LogError bad-configuration unless the time is above 0. */
 export function checkedTimeoutMs(timeoutMs: number, what = "timeoutMs"): number {
   if (typeof timeoutMs === "number" && timeoutMs > 0) return Math.min(timeoutMs, timeoutMsMax);
-  throw new LogError("bad-configuration", `${what} is ${shown(timeoutMs)}; it must be above 0`);
+  throw new LogError("bad-configuration", `${what} is ${shown(timeoutMs)}; it must be a number above 0`);
 }
 
 /** @throws LogError bad-configuration. */

@@ -1,5 +1,5 @@
 import { LogError } from "../../../core/base/errors.ts";
-import { millisecond } from "../../../core/base/units.ts";
+import { millisecond, second } from "../../../core/base/units.ts";
 import type { Timer } from "../../../core/io/clock.ts";
 import { timedOut, type Write } from "../../../core/jobs/client/command-sender.ts";
 import { closedError, type Reply, type Texts } from "../../../core/jobs/client/reply.ts";
@@ -35,6 +35,8 @@ export class Connection {
   /** A worker that is closing or pausing waits for nothing, and no longer outlasts an outage. */
   private isInterrupted = false;
   private isClosed = false;
+  /** A call has timed out since the interruption, and none has succeeded after it. Further ones do not wait. */
+  private hasGivenUp = false;
   private onIdle: (() => void) | undefined;
   closing: Promise<void> | undefined;
 
@@ -52,7 +54,7 @@ export class Connection {
     return this.call<unknown, Value>(
       (done) => this.lane.jobs.write(write, done),
       (result, texts) => {
-        if (isDenied(result)) throw denialError(this.link.bullmq, result.denied, subject);
+        if (isDenied(result)) throw denialError(this.link.bullmq, result.denied, subject, write.argument);
         return convert(result as WriteResult<Name>, texts);
       },
       (result) => this.giveBack(write, result),
@@ -139,6 +141,7 @@ export class Connection {
         if (this.isClosed) throw closedError();
         start((error, result, texts) => {
           if (error !== undefined) return call.fail(error);
+          this.hasGivenUp = false;
           if (!this.end(call)) return abandoned?.(result);
           lane.reachability.noteCommit();
           try {
@@ -164,13 +167,27 @@ export class Connection {
 
   private limit(call: OpenCall): void {
     const { clock, isPatient } = this.lane;
-    const fail = (): void =>
+    const fail = (): void => {
+      this.hasGivenUp = true;
       call.fail(
         new LogError("outcome-unknown", "the call may yet take effect: no answer in time", {
           cause: timedOut(),
         }),
       );
-    if (isPatient) call.timer ??= clock.at(clock.monotonic() + this.link.timeout, fail);
+    };
+    if (isPatient)
+      call.timer ??= clock.at(clock.monotonic() + (this.hasGivenUp ? 0 : this.link.timeout), fail);
+  }
+
+  /** A worker asks for a job again as soon as that has failed, so a failure that lasts is reported with a delay. */
+  paced<Value>(attempt: Promise<Value>): Promise<Value> {
+    return attempt.catch(async (error: unknown) => {
+      const { clock, turns } = this.lane;
+      turns.enter();
+      if (!this.isInterrupted)
+        await new Promise<void>((resolve) => clock.at(clock.monotonic() + second, resolve));
+      throw error;
+    });
   }
 
   interrupt(): void {
@@ -183,6 +200,7 @@ export class Connection {
 
   resume(): void {
     this.isInterrupted = this.isClosed;
+    this.hasGivenUp = false;
   }
 
   /** Includes a promise in what `close` waits for. */

@@ -1,8 +1,7 @@
 import type * as BullMq from "bullmq";
 import { LogError } from "../../../core/base/errors.ts";
-import { callRules } from "../../../core/jobs/client/jobs-client.ts";
 import type { DenialCode } from "../../../core/jobs/format/calls.ts";
-import { queuesMax, settingsMax } from "../../../core/jobs/format/limits.ts";
+import { idMax, labelMax, queuesMax, settingsMax } from "../../../core/jobs/format/limits.ts";
 
 export type BullMqParts = Pick<typeof BullMq, "ConnectionClosedError" | "ErrorCode" | "RedisQueueBackend">;
 
@@ -29,7 +28,7 @@ const bullMqCodes = {
   "slots-taken": "SchedulerJobSlotsBusy",
 } as const;
 
-const messages: { readonly [code in Exclude<DenialCode, keyof typeof bullMqCodes>]: string } = {
+const messages: { readonly [code in Exclude<DenialCode, keyof typeof bullMqCodes | "invalid">]: string } = {
   "not-paused": "Cannot obliterate non-paused queue",
   "has-active": "Cannot obliterate queue with active jobs",
   "records-full":
@@ -38,11 +37,31 @@ const messages: { readonly [code in Exclude<DenialCode, keyof typeof bullMqCodes
   "settings-full": `A queue can have at most ${settingsMax} settings.`,
   "disk-full":
     "The leader's disk is nearly full, and the rest is kept for workers. Adds resume once jobs have been removed or the disk has grown.",
-  invalid: `The call has invalid arguments: ${callRules}.`,
 };
 
+/** Names the values of a call that the program does not accept. */
+function* faultsIn(argument: object): Generator<string, undefined> {
+  for (const [name, value] of Object.entries(argument)) {
+    const lengthMax = name === "token" ? labelMax : idMax;
+    if (typeof value === "object" && value !== null) yield* faultsIn(value);
+    if (typeof value === "number" && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER))
+      yield `${name} is ${value}, but must be a finite number below 2^53`;
+    if (typeof value === "string" && value.length > lengthMax)
+      yield `${name} has ${value.length} characters, but may have ${lengthMax}`;
+  }
+}
+
 /** Applications compare the codes and the messages of BullMQ's errors, so BullMQ builds them. */
-export function denialError(bullmq: BullMqParts, denial: DenialCode, subject: Subject): Error {
+export function denialError(
+  bullmq: BullMqParts,
+  denial: DenialCode,
+  subject: Subject,
+  argument?: object,
+): Error {
+  if (denial === "invalid") {
+    const why = faultsIn(argument ?? {}).next().value ?? "an argument has the wrong type, or is too long";
+    return Object.assign(new Error(`${subject.command} is invalid: ${why}.`), { code: denial });
+  }
   if (denial in messages)
     return Object.assign(new Error(messages[denial as keyof typeof messages]), { code: denial });
   const code = bullmq.ErrorCode[bullMqCodes[denial as keyof typeof bullMqCodes]];

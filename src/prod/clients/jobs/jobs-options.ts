@@ -27,7 +27,7 @@ export interface RemoteJobsOptions<Module extends BullMqModule = BullMqModule>
 
 /** What `openJobs` returns. */
 export interface Jobs<Module extends BullMqModule = BullMqModule> {
-  /** Pass it to `setDefaultBackendFactory`, or as the last argument of one of BullMQ's constructors. */
+  /** Pass it to `setDefaultBackendFactory`, or to BullMQ's `withBackend` for single queues. */
   readonly backend: NonNullable<Parameters<Module["setDefaultBackendFactory"]>[0]>;
   /**
    * Changes the number of records beyond which adds are refused, for all nodes and queues. A record is a job, a line of

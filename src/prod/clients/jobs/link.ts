@@ -53,7 +53,12 @@ export class Link {
   }
 
   /** @param since when the call began. */
-  errorOf({ reachability }: Lane, error: Error, since: Micros): Error {
+  errorOf({ reachability, jobs, isPatient }: Lane, error: Error, since: Micros): Error {
+    // After a connection error, a worker would silently try again for ever.
+    if (isPatient && jobs.isClosed)
+      return new Error("jobs.close() was called while this worker or listener was open. Close it first.", {
+        cause: error,
+      });
     return failureError(this.bullmq, error instanceof LogError ? reachability.explain(error, since) : error);
   }
 

@@ -2,6 +2,7 @@ import { LogError } from "../../../core/base/errors.ts";
 import { JobStore } from "../../../core/jobs/job-store.ts";
 import { checkedObject, checkedText } from "../../clients/common/client-input.ts";
 import type { EmbeddedJobsOptions } from "../../clients/jobs/jobs-options.ts";
+import { parsePeers } from "../../platform/process/peer-list.ts";
 import { makeLogger } from "../../runtime/logging/logging.ts";
 import { loadConfig } from "./config.ts";
 import type { OwnClient } from "./program-calls.ts";
@@ -22,6 +23,11 @@ export async function startEmbeddedNode({
 }: EmbeddedJobsOptions): Promise<EmbeddedNode> {
   if (checkedText("directory", directory) === "")
     throw new LogError("bad-configuration", "directory must not be empty");
+  if (listen !== undefined && parsePeers(`n0-${checkedText("listen", listen)}`)?.length !== 1)
+    throw new LogError(
+      "bad-configuration",
+      `listen is ${JSON.stringify(listen)}; it must be host:port, such as ${unusedAddress}`,
+    );
   const given = Object.entries(checkedObject("settings", settings)).map(([key, value]) => [
     key,
     String(value),
@@ -29,7 +35,7 @@ export async function startEmbeddedNode({
   const self = String(settings["dLegerSelfId"] ?? "n0");
   const defaults = {
     dLegerSelfId: self,
-    dLegerPeers: `${self}-${checkedText("listen", listen ?? unusedAddress)}`,
+    dLegerPeers: `${self}-${listen ?? unusedAddress}`,
     httpPort: "0",
     logLevel: "warn",
   };

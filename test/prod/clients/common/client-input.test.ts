@@ -93,7 +93,7 @@ describe("arguments passed to the library", () => {
     // A timer with a longer delay would fire immediately.
     expect(checkedTimeoutMs(Number.POSITIVE_INFINITY)).to.equal(2 ** 31 - 1);
     for (const timeoutMs of [-1, 0, Number.NaN, anything("1s")]) {
-      const reported = /^bad-configuration: timeoutMs is .*; it must be above 0/;
+      const reported = /^bad-configuration: timeoutMs is .*; it must be a number above 0/;
       expect(await faultOf(() => client.readIndex({ timeoutMs }))).to.match(reported);
       expect(await faultOf(async () => new LogClient({ timeoutMs }))).to.match(reported);
     }

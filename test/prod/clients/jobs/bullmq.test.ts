@@ -142,6 +142,41 @@ describe("quorumlog/bullmq @slow", function () {
     expect(await queue.getWorkers()).to.deep.equal([]);
   });
 
+  it("says which jobs of a bulk were stored, and which argument is invalid", async () => {
+    const { jobs, queue } = await open();
+    const error = await failureOf(
+      queue.addBulk([{ name: "a" }, { name: "b", opts: { jobId: "x".repeat(2_000) } }, { name: "c" }]),
+    );
+    expect(error.ids).to.deep.equal(["1", undefined, "2"]);
+    expect(error.message).to.match(/id has 2000 characters.*2 of the 3 jobs were stored/);
+    expect(() => new bullmq.Queue("x".repeat(600), {}, jobs.backend)).to.throw("511 characters");
+  });
+
+  it("lists every job while a worker runs", async () => {
+    const { queue, worker } = await open();
+    await queue.addBulk(Array.from({ length: 20_000 }, () => ({ name: "job" })));
+    await once(
+      worker(async () => {}, { concurrency: 50 }),
+      "completed",
+    );
+    for (let round = 0; round < 5; round++)
+      expect(await queue.getRanges(["active", "completed", "waiting"], 0, -1)).to.have.length(20_000);
+  });
+
+  it("tells a worker that its store was closed, at a slow pace", async () => {
+    const { jobs, worker } = await open();
+    const times = [];
+    const forgotten = worker(async () => {}).on("error", ({ message }) =>
+      times.push([message, performance.now()]),
+    );
+    await once(forgotten, "drained");
+    await jobs.close();
+    await until(() => times.length >= 2);
+    expect(times[0][0]).to.contain("Close it first");
+    expect(times[1][1] - times[0][1]).to.be.above(900);
+    await forgotten.close();
+  });
+
   it("runs a sandboxed processor", async () => {
     const { queue, worker } = await open();
     const file = path.join(directory, "processor.cjs");

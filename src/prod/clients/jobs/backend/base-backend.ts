@@ -3,6 +3,7 @@ import type { QueueBaseOptions, WorkerOptions } from "bullmq";
 import type { Texts } from "../../../../core/jobs/client/reply.ts";
 import type { JobState, WriteArgument, WriteName, WriteResult } from "../../../../core/jobs/format/calls.ts";
 import type { CallTexts } from "../../../../core/jobs/format/command.ts";
+import { queueNameMax } from "../../../../core/jobs/format/limits.ts";
 import type {
   Page,
   Range,
@@ -46,6 +47,10 @@ export class BaseBackend extends EventEmitter {
     this.options = options;
     this.prefix = options.prefix ?? "bull";
     this.qualifiedName = `${this.prefix}:${name}`;
+    if (this.qualifiedName.length > queueNameMax)
+      throw new RangeError(
+        `A queue's name and prefix may have ${queueNameMax - 1} characters together, not ${this.qualifiedName.length - 1}.`,
+      );
   }
 
   toKey(type: string): string {

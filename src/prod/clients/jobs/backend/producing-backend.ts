@@ -55,10 +55,14 @@ export class ProducingBackend extends ReadingBackend {
       entries.map(({ job, jobId, parentKeyOpts }) => this.addJob(job, jobId, parentKeyOpts)),
     );
     for (const [at, add] of adds.entries()) if (add.status === "fulfilled") onJobAdded?.(at, add.value);
-    return adds.map((add) => {
-      if (add.status === "rejected") throw add.reason;
-      return add.value;
-    });
+    const ids = adds.map((add) => (add.status === "fulfilled" ? add.value : undefined));
+    const errors = adds.flatMap((add) => (add.status === "rejected" ? [add.reason] : []));
+    if (errors.length === 0) return ids as string[];
+    // The caller must not conclude that the jobs without an id were certainly not stored.
+    const error = errors.find(({ code }) => code === "outcome-unknown") ?? errors[0];
+    if (errors.length < ids.length)
+      error.message += ` (${ids.length - errors.length} of the ${ids.length} jobs were stored; see error.ids)`;
+    throw Object.assign(error, { ids });
   }
 
   async addFlow(entries: Entries<"addFlow">): Promise<[Error | null, string | number][]> {

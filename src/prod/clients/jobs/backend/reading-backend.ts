@@ -19,6 +19,17 @@ interface Child {
   readonly value: string;
 }
 
+const lifeCycle = [
+  "waiting-children",
+  "delayed",
+  "prioritized",
+  "waiting",
+  "active",
+  "failed",
+  "completed",
+] as const;
+/** One query returns at least this many ids of any length. */
+const idsPerQueryMin = 40;
 const isState = (state: string): boolean => jobStates.includes(state as JobState);
 const cursorNames = {
   processed: "nextProcessedCursor",
@@ -100,7 +111,7 @@ export class ReadingBackend extends BaseBackend {
     );
   }
 
-  getRanges(types: string[], start = 0, end = 1, isAscending = false): Promise<[string][]> {
+  async getRanges(types: string[], start = 0, end = 1, isAscending = false): Promise<[string][]> {
     const idsOf = async (state: JobState): Promise<string[]> => {
       if (!isState(state)) return [];
       const { rows } = await this.readPages(
@@ -111,7 +122,13 @@ export class ReadingBackend extends BaseBackend {
       // BullMQ reverses the ascending pages of these two lists.
       return isAscending && (state === "waiting" || state === "active") ? rows.reverse() : rows;
     };
-    return Promise.all(types.map((type) => idsOf(stateOf(type)))) as Promise<[string][]>;
+    const states = types.map(stateOf);
+    const lists = await Promise.all(states.map(idsOf));
+    // Long lists take several queries. Read in this order, they include every job that moves on meanwhile.
+    if (states.length > 1 && lists.reduce((count, ids) => count + ids.length, 0) > idsPerQueryMin)
+      for (const state of lifeCycle.filter((one) => states.includes(one)))
+        lists[states.indexOf(state)] = await idsOf(state);
+    return lists as [string][];
   }
 
   private children(

@@ -46,17 +46,21 @@ export class WorkingBackend extends ProducingBackend {
 
   moveToActive(token: string, name?: string): Promise<Delivery> {
     const take = { name: "take", queue: this.qualifiedName, argument: this.takerOf(token, name) } as const;
-    return this.connection.write(take, { command: "moveToActive" }, (taken, texts) =>
-      this.deliveryOf(taken, texts),
+    return this.connection.paced(
+      this.connection.write(take, { command: "moveToActive" }, (taken, texts) =>
+        this.deliveryOf(taken, texts),
+      ),
     );
   }
 
   waitForJob(seconds: number): Promise<{ member: string; score: number } | null> {
-    return this.connection.wait(["work", this.qualifiedName, { due: this.due }], 1_000 * seconds, (score) => {
-      if (score === null) return null;
-      if (score > 0) this.due = score;
-      return { member: "0", score };
-    });
+    return this.connection.paced(
+      this.connection.wait(["work", this.qualifiedName, { due: this.due }], 1_000 * seconds, (score) => {
+        if (score === null) return null;
+        if (score > 0) this.due = score;
+        return { member: "0", score };
+      }),
+    );
   }
 
   moveToCompleted(
