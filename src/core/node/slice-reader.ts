@@ -30,7 +30,10 @@ export interface SliceReaderOptions {
 /** Appends to a program's results the parts of entries to which they refer. See `Application.slicesOf`. */
 export class SliceReader {
   private readonly options: SliceReaderOptions;
-  /** Copies of the bodies that were last read from disk, oldest first. A committed entry never changes. */
+  /**
+   * Copies of the bodies that were last read from disk, oldest first. A committed entry never changes. One leaves as soon
+   * as its last slice has been read: buffers that live longer cause full garbage collections, whose cost grows with the state.
+   */
   private readonly cache = new Map<number, Uint8Array>();
   private cachedBytes = 0;
 
@@ -78,6 +81,7 @@ export class SliceReader {
         if (body === undefined && !loaded.has(index) && loadedBytes < loadedBytesMax) return load();
         if (body === undefined || offset + length > body.length) break;
         parts.push(body.subarray(offset, offset + length));
+        if (offset + length === body.length) this.forget(index);
       }
       done(parts);
     };
@@ -88,12 +92,18 @@ export class SliceReader {
     const { cache } = this;
     if (cache.has(index)) return;
     this.cachedBytes += body.length + cachedOverheadBytes;
-    for (const [oldest, { length }] of cache) {
+    for (const oldest of cache.keys()) {
       if (this.cachedBytes <= this.options.cacheBytesMax) break;
-      cache.delete(oldest);
-      this.cachedBytes -= length + cachedOverheadBytes;
+      this.forget(oldest);
     }
     cache.set(index, new Uint8Array(body));
+  }
+
+  private forget(index: number): void {
+    const body = this.cache.get(index);
+    if (body === undefined) return;
+    this.cache.delete(index);
+    this.cachedBytes -= body.length + cachedOverheadBytes;
   }
 }
 

@@ -53,6 +53,7 @@ export class Store implements Totals {
   /** Queues, jobs, parts, claims and schedulers. */
   records = 0;
   eventCount = 0;
+  private latestOpts = "";
   /** The queues that the current command has opened. */
   readonly opened: Set<Queue> = new Set();
   /** Set while a snapshot is being written. */
@@ -118,6 +119,9 @@ export class Store implements Totals {
 
   /** Stores a job that is in no list yet, with its texts. `place` must follow. */
   insert(job: Job): void {
+    // Most jobs have the same options as their predecessor, and can share its string.
+    if (job.opts === this.latestOpts) job.opts = this.latestOpts;
+    else if (typeof job.opts === "string") this.latestOpts = job.opts;
     job.queue.jobs.set(job.id, job);
     for (const text of job.texts) this.payloads.hold(text);
     this.records += 1;
