@@ -80,3 +80,12 @@ export async function setPaused(
   await client[paused ? "pause" : "resume"](group, { ...run.options, cluster });
   await run.print({ group, paused }, `${paused ? "paused" : "resumed"} ${group}`);
 }
+
+/** A group can be paused before its first consumer starts, but a misspelt name is more likely. */
+export async function warnIfNew(client: TopicClient, group: string): Promise<void> {
+  const { counts, isTruncated } = sumGroupCounts(await client.groupCounts(undefined));
+  if (isTruncated || counts.some((row) => row.group === group)) return;
+  warn(
+    `No consumer group named ${group} has consumed anything yet. \`quorumlog topic groups\` lists those that have.`,
+  );
+}

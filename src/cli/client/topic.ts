@@ -33,7 +33,7 @@ import { discardDeadLetter, listFailedJobs, replayDeadLetters, showDeadLetter } 
 import { dataText, tableText } from "./output.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 import { type Leader, TopicClient } from "./topic-client.ts";
-import { setPaused, showGroups, withQueueClient } from "./topic-groups.ts";
+import { setPaused, showGroups, warnIfNew, withQueueClient } from "./topic-groups.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 interface CreateValues {
@@ -87,13 +87,13 @@ export function topicProgram(finish: Finish = () => undefined): Command {
     define(name, summary).addArgument(new Argument("<group>", "the consumer group").argParser(groupName));
   const actOnQueue = (
     command: Command,
-    work: (run: ClientRun, client: QueueClient) => Promise<void>,
+    work: (run: ClientRun, client: QueueClient, topics: TopicClient) => Promise<void>,
   ): Promise<void> =>
     act(command, async (run, topics) => {
       // The name server knows no dead letters of a broker group that has no leader.
       await topics.leadersOfCluster(undefined, goOn);
       await withQueueClient(run, command.opts<{ nameServer: string }>().nameServer, (client) =>
-        work(run, client),
+        work(run, client, topics),
       );
     });
 
@@ -143,7 +143,10 @@ export function topicProgram(finish: Finish = () => undefined): Command {
     )
       .option("--cluster <name>", "the broker cluster; needed only if there are several")
       .action((group: string, { cluster }: { cluster?: string }, command: Command) =>
-        actOnQueue(command, (run, client) => setPaused(run, client, { group, cluster, paused })),
+        actOnQueue(command, async (run, client, topics) => {
+          await setPaused(run, client, { group, cluster, paused });
+          await warnIfNew(topics, group);
+        }),
       );
   ofGroup("retries", "List the messages of a topic that wait for another attempt, with their errors.")
     .addArgument(new Argument("<name>", "the topic").argParser(topicName))

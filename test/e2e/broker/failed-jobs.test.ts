@@ -107,7 +107,9 @@ describe("e2e: failed, paused and scheduled jobs", function () {
     });
     await untilDead("payers", 5);
     isFixed = true;
-    expect((await topic("pause payers")).stdout).to.equal("paused payers\n");
+    expect((await topic("pause pyers")).stderr).to.include("No consumer group named pyers");
+    await topic("resume pyers");
+    expect(await topic("pause payers")).to.include({ stdout: "paused payers\n", stderr: "" });
     expect(await queue.replay("payers", { id: ids[3] })).to.equal(1);
     expect(await queue.discard("payers", { id: ids[1] })).to.equal(1);
     expect((await topic(`discard payers --id ${ids[4]}`)).stdout).to.equal("discarded 1 dead letter\n");
