@@ -101,7 +101,9 @@ describe("the start of a command", () => {
   });
 
   it("lists the code of every role", () => {
-    expect(Object.keys(servers)).to.have.members(serveProgram().commands.map((role) => role.name()));
+    expect(["all", ...Object.keys(servers)]).to.have.members(
+      serveProgram().commands.map((role) => role.name()),
+    );
   });
 
   for (const [role, { entries, parts: expected }] of Object.entries(servers))

@@ -15,7 +15,7 @@ const commands: readonly Command[] = [
   {
     name: "serve",
     section: run,
-    summary: "run one server: log, metadata, bookie, write-proxy, broker, name-server or broker-proxy",
+    summary: "run all services in one process, or one server such as log, metadata, bookie or broker",
     load: async () => (await import("./start/serve.ts")).serveCommand,
     syntax: async () => (await import("./start/serve.ts")).serveProgram(),
     outlivesOutput: true,

@@ -1,5 +1,7 @@
 /** The `quorumlog/bullmq` entry point: a backend for BullMQ. See docs/BULLMQ.md. */
+
 import { LogError } from "../core/base/errors.ts";
+import { jobsProgram } from "../core/jobs/format/limits.ts";
 import { checkedObject, checkKeys } from "./clients/common/client-input.ts";
 import { optionNames } from "./clients/common/client-options.ts";
 import { backendFactoryOf } from "./clients/jobs/backend/backend.ts";
@@ -19,7 +21,7 @@ const embeddedNames = ["bullmq", "directory", "listen", "settings", "timeoutMs"]
 const remoteNames = ["bullmq", ...optionNames.filter((name) => name !== "sessions")];
 
 /**
- * Opens a store for BullMQ's queues: a node in this process with `directory`, or a cluster with `peers`.
+ * Opens a store for BullMQ's queues: a node in this process with `directory`, or a cluster with `hosts` or `peers`.
  * @throws LogError if the options are wrong, the directory is in use, or the nodes run another program; BullMQ's
  * `ConnectionClosedError` if they do not answer.
  */
@@ -36,7 +38,9 @@ export async function openJobs<Module extends BullMqModule>(
   let closed: Promise<void> | undefined;
   const close = (): Promise<void> => (closed ??= Promise.resolve(link?.close()).then(() => node?.stop()));
   try {
-    link = new Link(bullmq, { ...options, ...node?.options }, node?.host);
+    const { hosts, group } = options as RemoteJobsOptions;
+    const service = hosts === undefined ? {} : { group: group ?? jobsProgram };
+    link = new Link(bullmq, { ...options, ...service, ...node?.options }, node?.host);
     const connection = new Connection(link, link.producers);
     // A query fails unless the nodes run the program. A new node answers it only after its first write.
     if (isEmbedded)
@@ -69,11 +73,13 @@ export async function openJobs<Module extends BullMqModule>(
 
 /** A missing variable must not send jobs to a default place. @returns whether the node is embedded. */
 function checkedPlace(options: object): boolean {
-  const { directory, peers } = checkedObject("options", options) as { directory?: unknown; peers?: unknown };
-  if ((directory === undefined) === (peers === undefined))
+  const { directory, hosts, peers } = checkedObject("options", options) as {
+    readonly [name: string]: unknown;
+  };
+  if ((directory === undefined) === ((hosts ?? peers) === undefined))
     throw new LogError(
       "bad-configuration",
-      "pass either directory, for a node in this process, or peers, for a cluster",
+      "pass either directory, for a node in this process, or peers or hosts, for a cluster",
     );
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
   checkKeys(given, directory === undefined ? remoteNames : embeddedNames);

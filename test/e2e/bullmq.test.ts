@@ -1,12 +1,12 @@
 import * as fs from "node:fs";
 import * as bullmq from "bullmq";
 import { expect } from "chai";
-import { portCount } from "#cli/dev/ports";
 import { freePortRange, freePorts } from "#harness/free-ports";
 import { retry } from "#harness/processes";
 import { Processes } from "#harness/servers/processes";
 import { logNode } from "#harness/servers/roles";
 import { openJobs } from "#prod/bullmq";
+import { portCount } from "#prod/platform/process/hosts";
 import { projectRoot } from "../support/sources.ts";
 import type { Ready } from "./support/dev.ts";
 

@@ -4,7 +4,6 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { portCount } from "#cli/dev/ports";
 import { requests } from "#core/broker/protocol/codes";
 import { freePortRange } from "#harness/free-ports";
 import { stopOwned } from "#harness/processes";
@@ -16,6 +15,7 @@ import { LogClient } from "#prod/clients/log/log-client";
 import { RemotingClient } from "#prod/clients/queues/remoting-client";
 import { StreamClient } from "#prod/clients/streams/stream-client";
 import { QueueClient, Refusal } from "#prod/index";
+import { portCount } from "#prod/platform/process/hosts";
 import { promised } from "#prod/platform/process/promised";
 import { chromiumPath } from "../support/chromium.ts";
 import { program } from "./support/cluster.ts";
@@ -78,6 +78,9 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     dev = processes.background([
       "quorumlog",
       "dev",
+      "log",
+      "streams",
+      "brokers",
       "--data",
       data,
       "--base-port",

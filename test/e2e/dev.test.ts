@@ -2,11 +2,11 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { portCount } from "#cli/dev/ports";
 import { freePortRange } from "#harness/free-ports";
 import type { Process } from "#harness/servers/process";
 import { Processes } from "#harness/servers/processes";
 import type { Overview } from "#operate/inspect/diagnose/overview";
+import { portCount } from "#prod/platform/process/hosts";
 import { hasExited } from "#prod/platform/process/platform";
 import type { Ready } from "./support/dev.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
@@ -41,9 +41,23 @@ describe("e2e: quorumlog dev and the client commands", function () {
     data = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog dev "));
     base = await freePortRange(portCount);
     // A variable that is meant for a server of the user's own must not reach these.
-    dev = processes.background(["quorumlog", "dev", "--data", data, "--base-port", String(base), "--json"], {
-      QUORUMLOG_SELF_ID: "n7",
-    });
+    dev = processes.background(
+      [
+        "quorumlog",
+        "dev",
+        "log",
+        "streams",
+        "brokers",
+        "--data",
+        data,
+        "--base-port",
+        String(base),
+        "--json",
+      ],
+      {
+        QUORUMLOG_SELF_ID: "n7",
+      },
+    );
     ready = await dev.nextJson<Ready>();
     ready.environment.QUORUMLOG_TIMEOUT = "60s";
   });

@@ -6,8 +6,8 @@ import * as path from "node:path";
 import * as readline from "node:readline";
 import { promisify } from "node:util";
 import { expect } from "chai";
-import { portCount } from "#cli/dev/ports";
 import { freePortRange } from "#harness/free-ports";
+import { portCount } from "#prod/platform/process/hosts";
 import { simulate } from "#simulate/simulate";
 import { projectRoot } from "../support/sources.ts";
 
@@ -37,6 +37,9 @@ describe("a first session @slow", function () {
         interruptOnEnd,
         program,
         "dev",
+        "log",
+        "streams",
+        "brokers",
         "--json",
         "--data",
         root,

@@ -45,6 +45,7 @@ const prodLayers = [
   "maintenance/ledgers",
   "maintenance/import-zookeeper",
   "maintenance/backup",
+  "all-in-one",
   "testing",
 ];
 /** The same for `src/cli`. */

@@ -1,3 +1,4 @@
+import * as path from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { BackupFault } from "../../core/backup/fault.ts";
 import { defaultRetention, generationsOf } from "../../core/backup/generations.ts";
@@ -5,6 +6,8 @@ import { freshnessOf, type Manifest, type Retention } from "../../core/backup/ma
 import { isPath } from "../../core/io/znode-path.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { bytesText } from "../../operate/inspect/diagnose/wording.ts";
+import { isHostBackup, type PartName, partsInBackup } from "../../prod/all-in-one/host-backup.ts";
+import { hasHostRecord } from "../../prod/all-in-one/host-record.ts";
 import { backUpLedgers } from "../../prod/maintenance/backup/cluster-source.ts";
 import { withBackup } from "../../prod/maintenance/backup/directory.ts";
 import { backUpLog } from "../../prod/maintenance/backup/log-backup.ts";
@@ -15,14 +18,16 @@ import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { namespaceUri, rootOption, serverList } from "../client/addresses.ts";
 import { withClusterOptions } from "../client/cluster-options.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
-import { withClientOptions } from "../command/client-options.ts";
+import { withCallOptions } from "../command/client-options.ts";
 import { type Finish, runActions, wholeNumber } from "../command/commander.ts";
 import { withMetricsFile } from "./metrics-file.ts";
 import { generationOption, retentionMs } from "./options.ts";
 import { omissionOf, printWarnings, summaryOf, withProgress } from "./output.ts";
+import { backUpHost } from "./whole-host.ts";
 
 const closing = `
 Examples:
+  quorumlog backup --data /var/lib/quorumlog --to backups/all
   quorumlog backup --data data/n1 --to backups/log
   quorumlog backup --namespace distributedlog://zk1:2181/messaging/orders --to backups/streams
   quorumlog backup --verify backups/streams
@@ -35,7 +40,7 @@ ${exitCodesHelp}`;
 interface Values {
   readonly to?: string;
   readonly verify?: string;
-  readonly data?: string;
+  readonly data?: string | undefined;
   readonly commitLog?: string;
   readonly requireCurrent?: boolean;
   readonly allowStale?: boolean;
@@ -63,7 +68,7 @@ export function backupProgram(finish: Finish = () => undefined): Command {
     .addOption(
       new Option(
         "--data <directory>",
-        "back up the log node, metadata server or broker with this data directory, or the name server with this kvConfigPath",
+        "back up `serve all`, or the log node, metadata server or broker with this data directory, or the name server with this kvConfigPath",
       ).conflicts(["namespace", "metadata"]),
     )
     .addOption(
@@ -115,7 +120,7 @@ export function backupProgram(finish: Finish = () => undefined): Command {
     )
     .addOption(generationOption("verify only this generation").conflicts("to"))
     .addHelpText("after", closing);
-  return withClientOptions(withClusterOptions(program)).action(async (values: Values) =>
+  return withCallOptions(withClusterOptions(program)).action(async (values: Values) =>
     finish(
       await runClient(program, (run) =>
         values.verify === undefined ? backUp(run, values) : verify(run, values.verify, values),
@@ -155,27 +160,35 @@ async function backUp(run: ClientRun, values: Values): Promise<void> {
     throw new UsageError(
       "specify --to DIRECTORY and one of --data, --namespace and --metadata; or --verify DIRECTORY",
     );
-  const manifest = await withMetricsFile(values.metricsFile, to, () =>
-    data
-      ? withProgress(run, (progress) =>
-          isFile(data)
-            ? backUpValues(data, to, progress, retentionOf(values))
-            : backUpLog(data, to, progress, {
-                ...values,
-                retention: retentionOf(values),
-                timeoutMs: run.timeoutMs,
-              }),
-        )
-      : backUpBookies(run, to, values),
+  await withMetricsFile(values.metricsFile, to, () =>
+    data && hasHostRecord(data)
+      ? backUpHost(data, to, (part, source) => backUpOne(run, source.to, { ...values, ...source }, part))
+      : backUpOne(run, to, values),
   );
+}
+
+async function backUpOne(run: ClientRun, to: string, values: Values, part?: PartName): Promise<Manifest> {
+  const { data } = values;
+  const manifest = await (data
+    ? withProgress(run, (progress) =>
+        isFile(data)
+          ? backUpValues(data, to, progress, retentionOf(values))
+          : backUpLog(data, to, progress, {
+              ...values,
+              retention: retentionOf(values),
+              timeoutMs: run.timeoutMs,
+            }),
+      )
+    : backUpBookies(run, to, values));
   const summary = summaryOf(manifest);
   const { fields, text } = summary;
   printWarnings(summary);
   const { copiedBytes } = manifest;
   await run.print(
-    { ...fields, copiedBytes, generations: numbersOf(manifest) },
+    { part, ...fields, copiedBytes, generations: numbersOf(manifest) },
     `${to} holds ${text}. Copied ${bytesText(copiedBytes)}. It keeps ${generationsText(manifest)}.`,
   );
+  return manifest;
 }
 
 async function backUpBookies(run: ClientRun, to: string, values: Values): Promise<Manifest> {
@@ -197,6 +210,11 @@ async function backUpBookies(run: ClientRun, to: string, values: Values): Promis
 }
 
 async function verify(run: ClientRun, from: string, values: Values): Promise<void> {
+  if (!isHostBackup(from)) return await verifyOne(run, from, values);
+  for (const part of partsInBackup(from)) await verifyOne(run, path.join(from, part), values, part);
+}
+
+async function verifyOne(run: ClientRun, from: string, values: Values, part?: PartName): Promise<void> {
   const manifest = await withProgress(run, (progress) =>
     withBackup(from, progress, async (newest) => {
       const backup = values.generation === undefined ? newest : newest.select(values.generation);
@@ -208,7 +226,7 @@ async function verify(run: ClientRun, from: string, values: Values): Promise<voi
   const summary = summaryOf(manifest);
   printWarnings(summary);
   await run.print(
-    { ...summary.fields, generations: numbersOf(manifest) },
+    { part, ...summary.fields, generations: numbersOf(manifest) },
     `${from} is intact, and holds ${summary.text}. Verified ${generationsText(manifest)}.`,
   );
 }

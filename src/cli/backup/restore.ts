@@ -1,3 +1,4 @@
+import * as path from "node:path";
 import { Command, Option } from "commander";
 import type { BackupReader } from "../../core/backup/backup-reader.ts";
 import { generationsOf } from "../../core/backup/generations.ts";
@@ -5,7 +6,8 @@ import type { LedgerContents } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { listed } from "../../operate/inspect/diagnose/wording.ts";
-import { commandAccess } from "../../prod/clients/common/command-access.ts";
+import { isHostBackup, type PartName, partsInBackup } from "../../prod/all-in-one/host-backup.ts";
+import { commandAccess, environmentOptions } from "../../prod/clients/common/command-access.ts";
 import {
   type ClusterTarget,
   resetLedgers,
@@ -18,11 +20,12 @@ import { restoreValues } from "../../prod/maintenance/backup/values-backup.ts";
 import { groupAdvice, streamAdvice } from "../../prod/maintenance/copy-log/saved-positions.ts";
 import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
 import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { promisedTask } from "../../prod/platform/process/promised.ts";
 import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { namespaceUri, rootOption, serverList } from "../client/addresses.ts";
 import { withClusterOptions } from "../client/cluster-options.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
-import { withClientOptions } from "../command/client-options.ts";
+import { withCallOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 import { idOf } from "../log/log-options.ts";
 import { generationOption } from "./options.ts";
@@ -30,6 +33,7 @@ import { generationsTable, printWarnings, summaryOf, withProgress } from "./outp
 
 const closing = `
 Examples:
+  quorumlog restore --from backups/all --data /var/lib/quorumlog
   quorumlog restore --from backups/log --data data/n0
   quorumlog restore --from backups/streams --metadata zk1:2181
   quorumlog restore --from backups/log --list
@@ -51,6 +55,7 @@ interface Values {
   readonly unprotected?: boolean;
   readonly replaceAcls?: boolean;
   readonly reset?: boolean;
+  readonly login?: string;
 }
 
 /** `quorumlog restore`. @returns the exit code. */
@@ -75,7 +80,7 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
     .addOption(
       new Option(
         "--data <directory>",
-        "the data directory of the first log node, metadata server or broker, or a name server's kvConfigPath",
+        "the data directory of `serve all` or of the first log node, metadata server or broker, or a name server's kvConfigPath",
       ).conflicts(["metadata", "namespace"]),
     )
     .option("--self-id <id>", "its id (default: the node that was backed up)", idOf)
@@ -100,21 +105,72 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
     )
     .option("--yes", "do not ask before --reset deletes them")
     .addHelpText("after", closing);
-  return withClientOptions(withClusterOptions(program)).action(async (values: Values) =>
-    finish(
-      await runClient(program, (run) => (values.list ? list : values.reset ? reset : restore)(run, values)),
-    ),
+  return withCallOptions(withClusterOptions(program)).action(async (values: Values) =>
+    finish(await runClient(program, (run) => actionFor(values)(run, values))),
   );
 }
 
-async function list(run: ClientRun, { from }: Values): Promise<void> {
+function actionFor(values: Values): (run: ClientRun, values: Values) => Promise<void> {
+  if (isHostBackup(values.from)) return values.list ? listHost : restoreWholeHost;
+  return values.list ? list : values.reset ? reset : restore;
+}
+
+async function listHost(run: ClientRun, { from }: Values): Promise<void> {
+  for (const part of partsInBackup(from)) {
+    if (!run.json) await run.print({}, `${part}:`);
+    await list(run, { from: path.join(from, part) }, part);
+  }
+}
+
+async function restoreWholeHost(run: ClientRun, values: Values): Promise<void> {
+  const { from, data, unprotected = false, replaceAcls = false, login = environmentOptions().login } = values;
+  if (!data || values.selfId || values.root)
+    throw new UsageError(
+      `${from} holds a whole host: specify only --data DIRECTORY, or restore one part, such as ${path.join(from, "log")}`,
+    );
+  const parts = partsInBackup(from);
+  const open = <T>(part: PartName, use: (backup: BackupReader) => Promise<T>): Promise<T> =>
+    withProgress(run, (progress) =>
+      // A name server is backed up only once it has values, so its generations have other numbers.
+      withBackup(path.join(from, part), progress, (newest) =>
+        use(part === "name-server" ? newest : chosen(newest, values)),
+      ),
+    );
+  for (const part of parts)
+    await open(part, async (backup) => {
+      const { contents } = backup.manifest;
+      if (contents.kind === "ledgers" && !unprotected) refuseWiderAccess(contents, replaceAcls);
+      await promisedTask(backup.verify());
+    });
+  const { restoreHost } = await import("../../prod/all-in-one/host-restore.ts");
+  await restoreHost({
+    directory: data,
+    parts,
+    open,
+    timeoutMs: run.timeoutMs,
+    ignoresAcls: unprotected || replaceAcls,
+    loginFile: typeof login === "string" ? login : undefined,
+    restored(part, manifest) {
+      const summary = summaryOf(manifest);
+      printWarnings(summary);
+      return run.print(
+        { part, ...summary.fields },
+        `Restored ${summary.text} from generation ${manifest.generation}.`,
+      );
+    },
+  });
+  const advice = `Start \`quorumlog serve all\` with ${data}, alone or as the first of three hosts, and the others with empty directories.\nThen restart the clients: new entries reuse the positions of lost ones (docs/POSITIONS.md).`;
+  await run.print({ advice }, advice);
+}
+
+async function list(run: ClientRun, { from }: Values, part?: PartName): Promise<void> {
   const generations = await withBackup(
     from,
     () => undefined,
     async ({ manifest }) => generationsOf(manifest),
   );
   if (!run.json) return await run.print({}, generationsTable(generations));
-  for (const one of generations) await run.print(summaryOf(one).fields, "");
+  for (const one of generations) await run.print({ part, ...summaryOf(one).fields }, "");
 }
 
 function chosen(newest: BackupReader, { generation }: Values): BackupReader {

@@ -12,6 +12,7 @@ import { LedgerTools } from "../../prod/maintenance/ledgers/ledger-tools.ts";
 import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
 import { zkTimeoutMs } from "../../prod/platform/process/defaults.ts";
 import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
+import { type Host, hostsText, metadataOn } from "../../prod/platform/process/hosts.ts";
 import { awaited, withMetadata } from "../../prod/servers/bookie/cluster-tools.ts";
 import { ensureFormatted, isFormatted, notFormatted } from "../../prod/servers/write-proxy/provision.ts";
 import {
@@ -32,6 +33,7 @@ import { type ProtectValues, protect, withProtectOptions } from "./protect.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 
 interface Values {
+  readonly hosts?: readonly Host[];
   readonly metadata: string;
   readonly root: string;
 }
@@ -130,8 +132,9 @@ export function ledgerProgram(finish: Finish = () => undefined): Command {
 }
 
 async function withClient(values: Values, work: (client: LedgerClient) => Promise<void>): Promise<void> {
+  const { hosts, metadata } = values;
   const client = new LedgerClient({
-    zkServers: values.metadata,
+    ...(hosts && metadataOn(hosts) === metadata ? { hosts: hostsText(hosts) } : { zkServers: metadata }),
     ledgersRoot: values.root,
     ...optionsOf(commandAccess()),
   });

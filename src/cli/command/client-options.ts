@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
 import { durationMs } from "./commander.ts";
+import { withHosts } from "./hosts-option.ts";
 
 /** The options of every command that is a client of a service. */
 export interface ClientValues {
@@ -46,7 +47,12 @@ const tlsOptions = [
   { name: "key", option: "tlsKey", env: "QUORUMLOG_CLIENT_KEY", doc: "its private key, as a PEM file" },
 ] as const;
 
+/** The options of a command that finds its servers through `--hosts` too. */
 export function withClientOptions(command: Command): Command {
+  return withCallOptions(withHosts(command));
+}
+
+export function withCallOptions(command: Command): Command {
   return command
     .addOption(
       new Option("--timeout <time>", "give up after this long")

@@ -3,16 +3,26 @@ import * as path from "node:path";
 import { Argument, Command } from "commander";
 import { CommandFault } from "../../prod/platform/process/command-fault.ts";
 import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import {
+  basePortMax,
+  basePortMin,
+  hostsText,
+  hostsVariable,
+  portCount,
+  thisMachineOnly,
+} from "../../prod/platform/process/hosts.ts";
 import { commandFrom } from "../../prod/platform/process/invocation.ts";
 import { exportCommand } from "../../prod/platform/process/platform.ts";
 import type { StartServers } from "../../prod/servers/one-machine/local-server.ts";
 import { isFree, local } from "../../prod/servers/one-machine/ports.ts";
+import { type ServiceName, serviceNames, withNeeded } from "../../prod/servers/one-machine/services.ts";
 import {
   metadataAt,
   namespaceAt,
   peerList,
   startBrokers,
   startLog,
+  startMetadata,
   startStreams,
 } from "../../prod/servers/one-machine/stacks.ts";
 import { tableText } from "../client/output.ts";
@@ -20,7 +30,7 @@ import { runCommander, wholeNumber } from "../command/commander.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";
 import { startConsole } from "./dev-console.ts";
 import { type LocalServices, type RunningService, serviceOf } from "./local-services.ts";
-import { type DevPorts, devPorts, portCount, portsOf, type StackName, stackNames } from "./ports.ts";
+import { type DevPorts, devPorts, portsOf } from "./ports.ts";
 import { runLocal } from "./run-local.ts";
 
 interface Values {
@@ -31,16 +41,18 @@ interface Values {
 }
 
 const name = "quorumlog dev";
-const [basePortMin, basePortMax] = [1_024, 65_536 - portCount] as const;
 /** Records the ports of a data directory: the stored group members and bookie ids contain them. */
 const portsFile = "dev.json";
 /** Loading its modules grows a server's young generation by up to 25 MiB, which a light load does not need. */
 const nodeFlags = ["--max-semi-space-size=2"];
 
 const closing = `
-  log      three log nodes on ports 40911 to 40913, with HTTP on 41911 to 41913
-  streams  a metadata server (2181), three bookies (3181 to 3183), a write proxy (4181, HTTP 5181) and a namespace
-  brokers  a name server (9876), three brokers (30911, 30921, 30931; Raft on port + 1) and a gRPC proxy (8081)
+  log       three log nodes on ports 40911 to 40913, with HTTP on 41911 to 41913
+  events    three log nodes for EventClient (40921 to 40923)
+  jobs      three log nodes for BullMQ (40931 to 40933)
+  metadata  a metadata server (2181), which is all that locks need
+  streams   metadata, three bookies (3181 to 3183), a write proxy (4181, HTTP 5181) and a namespace
+  brokers   a name server (9876), three brokers (30911, 30921, 30931; Raft on port + 1) and broker-proxy (8081)
 
 Each server is a process that listens on 127.0.0.1. The other commands use these ports by default.
 The web console is on port 8090; on any free port if that is in use, or with --base-port.
@@ -51,7 +63,7 @@ start, 78 the data directory cannot be used.`;
 export function devProgram(): Command {
   return new Command(name)
     .description("Run services on this machine, for development, until Ctrl-C.")
-    .addArgument(new Argument("[services...]", "what to run (default: all)").choices(stackNames))
+    .addArgument(new Argument("[services...]", "what to run (default: all)").choices(serviceNames))
     .option(
       "--data <directory>",
       "keep the data and logs here (default: a directory that is deleted on exit)",
@@ -75,7 +87,8 @@ export async function devCommand(args: readonly string[]): Promise<number> {
   const code = runCommander(program, args);
   if (code !== undefined) return code;
   const { data, basePort: wanted, json = false, program: logProgram } = program.opts<Values>();
-  const stacks = stackNames.filter((one) => program.args.length === 0 || program.args.includes(one));
+  const chosen = program.args.length === 0 ? serviceNames : (program.args as ServiceName[]);
+  const stacks = withNeeded(chosen.includes("brokers") ? [...chosen, "broker-proxy"] : chosen);
   if (logProgram !== undefined && !stacks.includes("log")) {
     process.stderr.write("error: --program applies to the service log, which is not among those to run\n");
     return exitCodes.usage;
@@ -104,8 +117,8 @@ export async function devCommand(args: readonly string[]): Promise<number> {
       );
       if (!json) process.stderr.write(`starting ${stacks.join(", ")} in ${directory}\n`);
       const running = await startStacks(services, directory, ports, stacks, logProgram);
-      const url = await startConsole(ports, stacks, basePort === undefined);
-      const environment = environmentOf(ports, stacks);
+      const url = await startConsole(ports, stacks, basePort);
+      const environment = environmentOf(ports, stacks, basePort);
       const rows = running.map(({ role, address, pid }) => [role, address, pid]);
       const lifetime = kept === undefined ? " (deleted on exit; --data keeps it)" : "";
       const text = [
@@ -153,7 +166,7 @@ function basePortFor(directory: string, wanted: number | undefined): number | un
 }
 
 /** @throws CommandFault that names every busy port. */
-async function checkPorts(ports: DevPorts, stacks: readonly StackName[]): Promise<void> {
+async function checkPorts(ports: DevPorts, stacks: readonly ServiceName[]): Promise<void> {
   const busy: string[] = [];
   for (const stack of stacks) {
     const taken: number[] = [];
@@ -169,20 +182,28 @@ async function startStacks(
   services: LocalServices,
   directory: string,
   ports: DevPorts,
-  stacks: readonly StackName[],
+  stacks: readonly ServiceName[],
   logProgram: string | undefined,
 ): Promise<readonly RunningService[]> {
-  const starters: { readonly [stack in StackName]: (start: StartServers) => Promise<void> } = {
+  // `streams` starts the metadata server itself, and `brokers` the gRPC proxy.
+  const starters: { readonly [stack in ServiceName]?: (start: StartServers) => Promise<void> } = {
     log: (start) => startLog(start, directory, ports.log),
+    events: (start) => startLog(start, directory, ports.events, "events"),
+    jobs: (start) => startLog(start, directory, ports.jobs, "jobs"),
+    ...(!stacks.includes("streams") && {
+      metadata: (start) => startMetadata(start, directory, ports.streams.metadata),
+    }),
     streams: (start) => startStreams(start, directory, ports.streams),
     brokers: (start) => startBrokers(start, directory, ports.brokers),
   };
   const started = stacks.map(async (stack) => {
     const running: RunningService[] = [];
-    await starters[stack](
+    await starters[stack]?.(
       async (some) =>
         void running.push(
-          ...(await services.start(some.map((one) => serviceOf(one, directory, logProgram)))),
+          ...(await services.start(
+            some.map((one) => serviceOf(one, directory, stack === "log" ? logProgram : undefined)),
+          )),
         ),
     );
     return running;
@@ -191,18 +212,26 @@ async function startStacks(
 }
 
 /** The variables that point the other commands at these services. */
-function environmentOf(ports: DevPorts, stacks: readonly StackName[]): { readonly [name: string]: string } {
+function environmentOf(
+  ports: DevPorts,
+  stacks: readonly ServiceName[],
+  basePort: number | undefined,
+): { readonly [name: string]: string } {
   const { metadata } = ports.streams;
-  const variables = {
+  const variables: { readonly [stack in ServiceName]?: { readonly [name: string]: string } } = {
     log: { QUORUMLOG_PEERS: peerList(ports.log.map(([port]) => port)) },
-    streams: { QUORUMLOG_METADATA: metadataAt(metadata), QUORUMLOG_NAMESPACE: namespaceAt(metadata) },
+    metadata: { QUORUMLOG_METADATA: metadataAt(metadata) },
+    streams: { QUORUMLOG_NAMESPACE: namespaceAt(metadata) },
     brokers: { NAMESRV_ADDR: local(ports.brokers.nameServer) },
   };
-  return Object.fromEntries(stacks.flatMap((stack) => Object.entries(variables[stack])));
+  return {
+    [hostsVariable]: hostsText([{ ...thisMachineOnly, basePort }]),
+    ...Object.fromEntries(stacks.flatMap((stack) => Object.entries(variables[stack] ?? {}))),
+  };
 }
 
-function nextSteps(stacks: readonly StackName[], variables: { readonly [name: string]: string }): string[] {
-  const steps = {
+function nextSteps(stacks: readonly ServiceName[], variables: { readonly [name: string]: string }): string[] {
+  const steps: { readonly [stack in ServiceName]?: readonly string[] } = {
     log: ["log append hello", "log tail"],
     streams: [
       "stream create orders",
@@ -216,6 +245,6 @@ function nextSteps(stacks: readonly StackName[], variables: { readonly [name: st
   return [
     ...Object.entries(variables).map(([variable, value]) => exportCommand(variable, value)),
     `${command} status`,
-    ...stacks.flatMap((stack) => steps[stack].map((step) => `${command} ${step}`)),
+    ...stacks.flatMap((stack) => (steps[stack] ?? []).map((step) => `${command} ${step}`)),
   ];
 }

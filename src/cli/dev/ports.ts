@@ -1,49 +1,43 @@
+import { type PortName, portOf } from "../../prod/platform/process/hosts.ts";
+import type { LogServiceName, ServiceName } from "../../prod/servers/one-machine/services.ts";
 import type { BrokerPorts, LogPorts, StreamPorts } from "../../prod/servers/one-machine/stacks.ts";
 
-export const stackNames = ["log", "streams", "brokers"] as const;
-/** A set of services that `quorumlog dev` starts together. */
-export type StackName = (typeof stackNames)[number];
-
-export interface DevPorts {
-  readonly log: LogPorts;
+export type DevPorts = { readonly [service in LogServiceName]: LogPorts } & {
   readonly streams: StreamPorts;
   readonly brokers: Required<BrokerPorts>;
-}
+};
 
-/** How many consecutive ports `--base-port` takes. */
-export const portCount = 20;
 const three = [0, 1, 2];
+const proxyHttpPort = 5_181;
 
-/**
- * By default, clients' ports are those of `quorumlog start` and of Apache's guides. The brokers' Raft ports
- * differ from the guide's, which are the log's too.
- */
-export function devPorts(base: number | undefined): DevPorts {
-  if (base === undefined)
-    return {
-      log: three.map((n) => [40_911 + n, 41_911 + n]),
-      streams: { metadata: [[2_181]], bookies: three.map((n) => 3_181 + n), proxies: [[4_181, 5_181]] },
-      brokers: {
-        nameServer: 9_876,
-        members: three.map((n) => [30_911 + 10 * n, 30_912 + 10 * n]),
-        proxy: 8_081,
-      },
-    };
+/** The first server of each kind has the port that it has in `quorumlog serve all`, so the same clients find it. */
+export function devPorts(basePort: number | undefined): DevPorts {
+  const port = (name: PortName, n = 0): number => portOf({ basePort }, name, n);
   return {
-    log: three.map((n) => [base + n, base + 3 + n]),
+    log: three.map((n) => [port("log", n), port("http", n)]),
+    events: three.map((n) => [port("events", n), 0]),
+    jobs: three.map((n) => [port("jobs", n), 0]),
     streams: {
-      metadata: [[base + 6]],
-      bookies: three.map((n) => base + 7 + n),
-      proxies: [[base + 10, base + 11]],
+      metadata: [[port("metadata")]],
+      bookies: three.map((n) => port("bookie", n)),
+      proxies: [[port("write-proxy"), basePort === undefined ? proxyHttpPort : port("metadata-peers")]],
     },
     brokers: {
-      nameServer: base + 12,
-      members: three.map((n) => [base + 13 + n, base + 16 + n]),
-      proxy: base + 19,
+      nameServer: port("name-server"),
+      members: three.map((n) => [port("broker", n), port("broker-peers", n)]),
+      proxy: port("broker-proxy"),
     },
   };
 }
 
-export function portsOf(ports: DevPorts, stack: StackName): readonly number[] {
-  return Object.values(ports[stack]).flat(2);
+export function portsOf(ports: DevPorts, service: ServiceName): readonly number[] {
+  const { streams, brokers } = ports;
+  const all = {
+    ...ports,
+    metadata: streams.metadata,
+    streams: [streams.bookies, streams.proxies],
+    brokers: [brokers.nameServer, brokers.members],
+    "broker-proxy": [brokers.proxy],
+  };
+  return (all[service] as readonly unknown[]).flat(2).filter((port): port is number => Boolean(port));
 }

@@ -70,7 +70,7 @@ export const logCommands: readonly LogRequest["command"][] = [
 export type ParsedLog = LogRequest | number;
 
 const closing = `
-The nodes are taken from --peers or the variable QUORUMLOG_PEERS. By default they are those of "quorumlog start" and "quorumlog dev".
+The nodes are taken from --peers or --hosts, or from their variables. By default they are those on this machine.
 
 Exit codes: 0 done, 1 refused or not found, 10 status shows a group without a leader or a majority, 64 usage, 66 the
 entry to append cannot be read, 69 no node can be reached, 70 internal error, 74 the output cannot be written (an

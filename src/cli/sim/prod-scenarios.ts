@@ -6,6 +6,7 @@ import type { Scenario } from "../../sim/engine/scenario.ts";
  */
 export const prodScenarios: readonly Pick<Scenario, "name" | "summary">[] = [
   { name: "prod-log", summary: "the real log nodes and LogClient" },
+  { name: "prod-all", summary: "the real `serve all` on three hosts" },
   { name: "prod-backup", summary: "the real backup and restore commands" },
   { name: "prod-streams", summary: "the real metadata servers, bookies and write proxies" },
   { name: "prod-brokers", summary: "the real name servers, brokers and gRPC proxy" },

@@ -1,11 +1,16 @@
+import * as fs from "node:fs";
 import * as path from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
+import { directoryError } from "../../prod/all-in-one/host-directory.ts";
+import { nodeIdOf, tlsFilesOf } from "../../prod/all-in-one/host-plan.ts";
+import { makeDirectories, replaceFileSync } from "../../prod/platform/ports/directory.ts";
 import { isHost, joinAddress, splitAddress } from "../../prod/platform/process/address.ts";
 import { defaultPeers } from "../../prod/platform/process/defaults.ts";
 import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
+import { type Host, hostsText, hostsVariable } from "../../prod/platform/process/hosts.ts";
 import { checkedPeers, parsePeers, peerListAllowed } from "../../prod/platform/process/peer-list.ts";
 import { exportCommand } from "../../prod/platform/process/platform.ts";
 import {
@@ -18,12 +23,14 @@ import { type LoginFiles, makeLoginFiles } from "../../prod/platform/tls/login-f
 import { type Action, actions } from "../../prod/platform/tls/tls-identity.ts";
 import { runCommander } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
+import { hostList } from "../command/hosts-option.ts";
 import { table } from "../log/log-output.ts";
 
 const streamUser = "quorumlog";
 const daysMax = 3_650;
+const reader: ClientCredential = { name: "reader", role: "read" };
 const defaultClients: readonly ClientCredential[] = [
-  { name: "reader", role: "read" },
+  reader,
   { name: "writer", role: "append" },
   { name: "admin", role: "admin" },
 ];
@@ -44,6 +51,7 @@ interface Values {
   readonly peers: string;
   readonly client?: readonly ClientCredential[];
   readonly host?: readonly string[];
+  readonly hosts?: readonly Host[];
   readonly streamCluster?: readonly string[];
   readonly login?: string;
   readonly days: number;
@@ -60,6 +68,14 @@ export function certsProgram(): Command {
         .default(defaultPeers)
         .env("QUORUMLOG_PEERS")
         .argParser(peersOf),
+    )
+    .addOption(
+      new Option(
+        "--hosts <list>",
+        'instead of --peers: the machines of "quorumlog serve all", with a directory for each',
+      )
+        .argParser(hostList)
+        .conflicts("streamCluster"),
     )
     .option(
       "--stream-cluster <hosts>",
@@ -85,28 +101,40 @@ export async function certsCommand(args: readonly string[]): Promise<number> {
     client,
     host,
     days,
+    hosts,
     streamCluster,
     renew = false,
     json = false,
     ...values
   } = program.opts<Values>();
-  const user = values.login ?? (streamCluster && streamUser);
-  if (streamCluster !== undefined && program.getOptionValueSource("peers") === "cli") {
-    process.stderr.write("quorumlog certs: specify --peers or --stream-cluster, not both\n");
+  const user = values.login ?? ((streamCluster ?? hosts) && streamUser);
+  if ((streamCluster ?? hosts) !== undefined && program.getOptionValueSource("peers") === "cli") {
+    process.stderr.write(
+      `quorumlog certs: specify --peers or ${hosts ? "--hosts" : "--stream-cluster"}, not both\n`,
+    );
     return exitCodes.usage;
   }
   try {
-    const clients = client ?? defaultClients;
+    const chosen = client ?? defaultClients;
+    // The console of each host needs the reader.
+    const lacksReader = hosts !== undefined && chosen.every(({ name }) => name !== reader.name);
+    const clients = lacksReader ? [reader, ...chosen] : chosen;
     const made = makeCredentials({
       directory: out,
-      peers: streamCluster === undefined ? checkedPeers(values.peers) : streamNodes(streamCluster),
+      peers: hosts
+        ? hostNodes(hosts)
+        : streamCluster === undefined
+          ? checkedPeers(values.peers)
+          : streamNodes(streamCluster),
       clients,
       hosts: host ?? [],
       days,
       renew,
     });
     const login = user === undefined ? undefined : makeLoginFiles(out, user);
-    if (json) process.stdout.write(`${JSON.stringify({ credentials: made, login })}\n`);
+    const directories = hosts && copyForHosts(out, hosts);
+    if (json) process.stdout.write(`${JSON.stringify({ credentials: made, login, directories })}\n`);
+    else if (hosts && login) process.stdout.write(hostsReport(made, login, hosts, out));
     else process.stdout.write(login === undefined ? report(made, values.peers) : streamReport(made, login));
     return exitCodes.ok;
   } catch (error) {
@@ -124,12 +152,49 @@ function streamNodes(hosts: readonly string[]): readonly PeerAddress[] {
   );
 }
 
+function hostNodes(hosts: readonly Host[]): readonly PeerAddress[] {
+  return (["log", "metadata"] as const).flatMap((role) =>
+    hosts.map(({ name }, at) => ({ node: nodeId(nodeIdOf(role, at)), address: joinAddress(name, 1) })),
+  );
+}
+
+/** Gives each host a directory with only the files that it needs. @returns the directories. */
+function copyForHosts(out: string, hosts: readonly Host[]): readonly string[] {
+  try {
+    return hosts.map(({ name }, at) => {
+      const directory = path.join(out, name.replaceAll(":", "-"));
+      makeDirectories(directory);
+      for (const file of tlsFilesOf(at))
+        replaceFileSync(path.join(directory, file), fs.readFileSync(path.join(out, file)), 0o600);
+      return directory;
+    });
+  } catch (error) {
+    throw directoryError(out, error, "--out");
+  }
+}
+
+function hostsReport(
+  made: readonly Credential[],
+  login: LoginFiles,
+  hosts: readonly Host[],
+  out: string,
+): string {
+  return `${fileTable(made)}
+
+Copy ${path.join(out, "HOST")} to each host, and run there:
+  quorumlog serve all --data DIRECTORY --hosts ${hostsText(hosts)} --tls THE_COPY
+For commands:
+  ${exportCommand(hostsVariable, hostsText(hosts))}
+${exportLines(made, login)}
+`;
+}
+
 function fileTable(made: readonly Credential[]): string {
   const rows = made.map((one) => [one.name, one.role, one.certificate, one.key, one.made ? "made" : "kept"]);
   return table(["name", "role", "certificate", "key", ""], rows);
 }
 
-function streamReport(made: readonly Credential[], login: LoginFiles): string {
+function exportLines(made: readonly Credential[], login: LoginFiles): string {
   const ca = made[0]?.certificate;
   const client = made.findLast(({ role }) => role !== "node");
   const absolute = (file = ""): string => path.resolve(file);
@@ -140,6 +205,11 @@ function streamReport(made: readonly Credential[], login: LoginFiles): string {
     CLIENT_LOGIN: absolute(login.client),
     ZK_ENABLE_SECURITY: "true",
   });
+  return variables.map(([name, value]) => `  ${exportCommand(`QUORUMLOG_${name}`, value)}`).join("\n");
+}
+
+function streamReport(made: readonly Credential[], login: LoginFiles): string {
+  const ca = made[0]?.certificate;
   return `${fileTable(made)}
 
 In each server's configuration, with its own certificate and key from the table:
@@ -153,7 +223,7 @@ For a bookie or a write proxy, add:
   zkLoginFile=${login.client}
   zkEnableSecurity=true
 For commands:
-${variables.map(([name, value]) => `  ${exportCommand(`QUORUMLOG_${name}`, value)}`).join("\n")}
+${exportLines(made, login)}
 `;
 }
 

@@ -1,6 +1,7 @@
 import { Command, Option } from "commander";
 import { defaultNamespace } from "../../prod/platform/process/defaults.ts";
 import type { Role } from "../../prod/platform/process/roles.ts";
+import { serviceNames } from "../../prod/servers/one-machine/services.ts";
 import { namespaceUri, serverList } from "../client/addresses.ts";
 import { type Finish, runActions, wholeNumber } from "../command/commander.ts";
 import { defaultBasePort, nodeFlagsOf, withNodeOptions } from "./start-options.ts";
@@ -8,7 +9,6 @@ import { defaultBasePort, nodeFlagsOf, withNodeOptions } from "./start-options.t
 interface Values {
   readonly config?: string;
   readonly selfId?: string;
-  readonly program?: string;
   readonly readonly?: boolean;
   readonly namespace?: string;
   readonly nameServer?: string;
@@ -17,11 +17,29 @@ interface Values {
   readonly shard?: number;
 }
 
+const hostFlags: readonly (readonly [key: string, syntax: string, doc: string])[] = [
+  ["dataDir", "--data <directory>", "the data directory"],
+  ["hosts", "--hosts <list>", "one machine or three, in the same order on each (default: 127.0.0.1)"],
+  ["self", "--self <n>", "this machine's position in --hosts, from 0 (default: the one with its address)"],
+  ["services", "--services <list>", `some of ${serviceNames.join(", ")} (default: all)`],
+  ["tlsDir", "--tls <directory>", 'use TLS, with this machine\'s directory from "quorumlog certs --hosts"'],
+  ["allowInsecure", "--allow-insecure", "listen beyond loopback without encryption or authentication"],
+  ["program", "--program <file>", "run the program that this module exports on the log"],
+  [
+    "httpHost",
+    "--http-host <address>",
+    "the address for health and metrics (default: this machine's in --hosts)",
+  ],
+  ["httpPort", "--http-port <n>", "the port for health and metrics; 0 for none (default: 41911)"],
+  ["consolePort", "--console-port <n>", "the console's port on 127.0.0.1; 0 for none (default: 8090)"],
+  ["logLevel", "--log-level <level>", "the lowest level that is logged (default: info)"],
+];
+
 const closing = `
 The server runs in the foreground, logs to standard error, and stops gracefully on Ctrl-C or SIGTERM.
 Example configuration files are in the package's conf directory; "quorumlog config check FILE" validates one.
 
-Exit codes: 0 stopped, 64 usage, 69 a port or directory is in use, 70 internal error, 78 bad configuration.`;
+Exit codes: 0 stopped, 1 a service of "all" has failed, 64 usage, 69 a port or directory is in use, 70 internal error, 78 bad configuration.`;
 
 /** `quorumlog serve ROLE`. @returns the exit code once the server has stopped. */
 export function serveCommand(args: readonly string[]): Promise<number> {
@@ -32,7 +50,7 @@ export function serveCommand(args: readonly string[]): Promise<number> {
 export function serveProgram(finish: Finish = () => undefined): Command {
   const program = new Command("quorumlog serve")
     .usage("<role> [options]")
-    .description("Run one server.")
+    .description("Run one server, or all of them in one process.")
     .addHelpText("afterAll", closing);
   const define = (
     role: Role,
@@ -51,17 +69,31 @@ export function serveProgram(finish: Finish = () => undefined): Command {
       );
   const port = wholeNumber(1, 65_535);
 
+  const all = program
+    .command("all")
+    .description("Every service in one process, on one machine or on each of three.")
+    .option("-c, --config <file>", "the configuration file, which the flags override")
+    .action(async (values: { readonly [name: string]: string | true | undefined }) => {
+      const flags = hostFlags.flatMap(([key, syntax]) => {
+        const option = new Option(syntax);
+        const value = values[option.attributeName()];
+        return value === undefined
+          ? []
+          : [{ key, value: String(value).trim(), origin: `flag ${option.long}` }];
+      });
+      const sources = { file: values["config"] as string | undefined, environment: process.env, flags };
+      await (await import("./serve-all.ts")).runAll("quorumlog serve all", sources);
+    });
+  for (const [, syntax, doc] of hostFlags) all.option(syntax, doc);
+
   withNodeOptions(
     define("log", "A node of a replicated log.", "optional", async (name, values, command) => {
       const { config, selfId } = values;
       if ((config ?? selfId ?? process.env["QUORUMLOG_SELF_ID"]) === undefined)
         command.error("error: specify --config FILE, or --self-id and the node's other settings");
       const request = { single: true, config, basePort: defaultBasePort, flags: nodeFlagsOf(command) };
-      return await (await import("./start.ts")).runStart(name, { ...request, program: values.program });
-    }).option(
-      "--program <file>",
-      'run a program on the log: "events", "jobs", or a module that exports its class',
-    ),
+      return await (await import("./start.ts")).runStart(name, request);
+    }),
   );
   define(
     "metadata",

@@ -9,8 +9,6 @@ export interface StartRequest {
   /** The file for a single node; undefined for three nodes, or for one configured by flags only. */
   readonly config: string | undefined;
   readonly basePort: number;
-  /** The value of `--program`, for a single node. */
-  readonly program?: string | undefined;
   /** Configuration values from flags, by key. */
   readonly flags: { readonly [key: string]: string };
 }

@@ -20,9 +20,9 @@ export async function runStart(name: string, request: StartRequest): Promise<num
     const config = loadConfig({ file: request.config, environment: process.env, flags: request.flags });
     // Load the server only now, so that a configuration error is reported immediately.
     const { runNode } = await import("../../prod/servers/log/run-node.ts");
-    if (request.program === undefined) return await runNode(config);
+    if (config.program === undefined) return await runNode(config);
     const { loadProgram } = await import("../../prod/servers/log/load-program.ts");
-    return await runNode(config, await loadProgram(request.program));
+    return await runNode(config, await loadProgram(config.program));
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
     process.stderr.write(`${name}: ${error.code}\n${error.message.replace(/^/gm, "  ")}\n`);

@@ -5,14 +5,18 @@ import type { Protocol } from "../../operate/inspect/collect/prober.ts";
 import { canonical } from "../../operate/inspect/snapshot.ts";
 import { commandAccess } from "../../prod/clients/common/command-access.ts";
 import { defaultNameServer, defaultPeers } from "../../prod/platform/process/defaults.ts";
+import { type Host, thisMachineOnly } from "../../prod/platform/process/hosts.ts";
 import { nodeListAllowed, parseNodes } from "../../prod/platform/process/peer-list.ts";
 import { clientKeys } from "../../prod/servers/broker/access/client-keys.ts";
 import { metadataOption, namespaceOption, rootOption, serverList } from "../client/addresses.ts";
 import { applyClusterOptions, withClusterOptions } from "../client/cluster-options.ts";
 import { type ClientValues, tlsOf } from "../command/client-options.ts";
 import { durationMs } from "../command/commander.ts";
+import { hostsOption } from "../command/hosts-option.ts";
+import { seedsOn } from "./host-seeds.ts";
 
 interface Values extends ClientValues {
+  readonly hosts?: readonly Host[];
   readonly peers: string;
   readonly metadata: string;
   readonly namespace: string;
@@ -20,7 +24,7 @@ interface Values extends ClientValues {
   readonly nameServer: string;
 }
 
-const services = ["peers", "metadata", "namespace", "nameServer"] as const;
+const services = ["hosts", "peers", "metadata", "namespace", "nameServer"] as const;
 
 function peerList(text: string): string {
   if (parseNodes(text) !== undefined) return text;
@@ -41,6 +45,7 @@ export function withSourceOptions(command: Command, timeout: string): Command {
           "a log node, a metadata server or a name server, as HOST:PORT",
         ).argParser(addresses),
       )
+      .addOption(hostsOption())
       .addOption(
         new Option("--peers <list>", "log nodes")
           .default(defaultPeers)
@@ -86,6 +91,7 @@ export function sourcesOf(command: Command): Sources {
     ...seeds("metadata", "metadata", values.metadata.split(",")),
     ...seeds("namespace", "metadata", namespace.servers.split(",")),
     ...seeds("nameServer", "name-server", values.nameServer.split(";")),
+    ...(source === "default" || from("hosts") === source ? seedsOn(values.hosts ?? [thisMachineOnly]) : []),
     ...addresses.map((address) => ({ address, protocol: undefined, isOptional: false })),
   ];
   const isGiven = (name: string): boolean =>

@@ -32,7 +32,7 @@ const healthCodes = { healthy: exitCodes.ok, degraded: exitCodes.degraded, unava
 const closing = `
 A log node leads to its group, a metadata server to its ensemble, bookies and write proxies, and a name server to its
 brokers and gRPC proxies. Give one address for each of these that you run. Without any, the command uses the
-variables above, or else the ports of "quorumlog dev".
+variables above, or else the usual ports of this machine. --hosts finds every service of "quorumlog serve all".
 
 Exit codes: 0 healthy, or safe to stop; 10 a service is unavailable, 11 degraded, 12 not safe to stop, 1 no server has
 that name, 64 usage, 69 no server can be reached, 78 bad configuration, 130 interrupted, 143 terminated.`;

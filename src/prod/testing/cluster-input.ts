@@ -3,6 +3,7 @@ import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import { checkedObject, checkKeys } from "../clients/common/client-input.ts";
 import { builtInPrograms, isApplication } from "../servers/log/load-program.ts";
+import { serviceNames, withNeeded } from "../servers/one-machine/services.ts";
 import type { TestClusterOptions, TestService } from "./start-cluster.ts";
 
 export interface ClusterPlan {
@@ -14,16 +15,6 @@ export interface ClusterPlan {
   /** That of the log nodes. By default, an exception in the test's own program is not hidden. */
   readonly nodeLogLevel: string;
 }
-
-const included: { readonly [service in TestService]: readonly TestService[] } = {
-  log: [],
-  events: ["log"],
-  jobs: ["log"],
-  metadata: [],
-  streams: ["metadata"],
-  brokers: [],
-  "broker-proxy": ["brokers"],
-};
 
 function wrong(what: string, value: unknown, allowed: string): LogError {
   return new LogError("bad-configuration", `${what} is ${inspect(value, { depth: 0 })}; allowed: ${allowed}`);
@@ -54,7 +45,7 @@ function checkedProgram(program: unknown): Application {
 export function checkedClusterOptions(options: TestClusterOptions): ClusterPlan {
   checkKeys(checkedObject("options", options), ["services", "nodes", "application", "logLevel"]);
   const { services = ["log"], nodes = 1, application, logLevel = "silent" } = options;
-  const names = Object.keys(included);
+  const names: readonly TestService[] = serviceNames;
   if (!Array.isArray(services) || services.length === 0)
     throw wrong("services", services, `an array with some of ${names.join(", ")}`);
   for (const service of services) checkedChoice("a service", service, names);
@@ -70,7 +61,8 @@ export function checkedClusterOptions(options: TestClusterOptions): ClusterPlan 
   if (application !== undefined && !services.includes("log"))
     throw new LogError("bad-configuration", 'application runs on the log: add "log" to services');
   return {
-    services: new Set(services.flatMap((service: TestService) => [service, ...included[service]])),
+    // A test cluster has one log, which runs the program.
+    services: new Set(withNeeded(builtIn === undefined ? services : [...services, "log"])),
     nodes: checkedChoice("nodes", nodes, [1, 3]),
     application: builtInPrograms.get(builtIn) ?? (application && (() => checkedProgram(application()))),
     logLevel: checkedChoice("logLevel", logLevel, ["silent", "error", "warn", "info", "debug"]),

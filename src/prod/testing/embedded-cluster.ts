@@ -4,7 +4,9 @@ import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
+import { kibibyte, mebibyte } from "../../core/base/units.ts";
 import type { Application } from "../../core/commitlog/application.ts";
+import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { defaultLedgersRoot } from "../platform/process/defaults.ts";
 import type { Role } from "../platform/process/roles.ts";
 import { groupNotReady } from "../runtime/lifecycle/raft-readiness.ts";
@@ -40,6 +42,8 @@ const raftRoles = {
 const soleVoterTiming = { heartBeatTimeIntervalMs: 25, electionTimeoutMsMin: 50, electionTimeoutMsMax: 50 };
 /** All clients of a test have the same address. */
 const noLimitPerAddress = { maxClientCnxns: 0 };
+/** A larger entry gets a segment of its own, so the servers accept the same entries as in production. */
+const storeLimits = { ...defaultStoreLimits, segmentBytes: mebibyte, reserveBytes: 256 * kibibyte };
 const waitMsMax = 30_000;
 const pollMs = 10;
 
@@ -116,7 +120,10 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
         ...(isSoleVoter && soleVoterTiming),
         ...(server.role === "metadata" && noLimitPerAddress),
       };
-      return new ServerSlot({ ...server, settings }, { directory: this.directory, application, logger });
+      return new ServerSlot(
+        { ...server, settings },
+        { directory: this.directory, application, logger, storeLimits },
+      );
     });
     this.slots.push(...slots);
     await Promise.all(slots.map((slot) => slot.start()));

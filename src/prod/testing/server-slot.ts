@@ -1,8 +1,8 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
+import { type Embedded, type Embedding, embed } from "../servers/one-machine/embedded-server.ts";
 import type { LocalServer } from "../servers/one-machine/local-server.ts";
 import { imports, Sequence } from "../servers/one-machine/sequence.ts";
-import { type Embedded, type Embedding, embed } from "./embedded-server.ts";
 
 /** A server of a test cluster, across its restarts. Each step waits for the previous one, but a crash interrupts it. */
 export class ServerSlot {

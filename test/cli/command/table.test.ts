@@ -53,7 +53,7 @@ describe("the table of commands", function () {
     expect(complete("st")).to.equal("start stream status");
     expect(complete("stream t")).to.equal("tail truncate");
     expect(complete("stream tail orders --f")).to.equal("--from --follow");
-    expect(complete("dev log b")).to.equal("brokers");
+    expect(complete("dev log b")).to.equal("brokers broker-proxy");
     expect(complete("config check --role br")).to.equal("broker broker-proxy");
     expect(complete("serve bookie --config ")).to.equal("");
   });

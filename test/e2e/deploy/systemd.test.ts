@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { textOf } from "./files.ts";
 
 describe("e2e: the systemd units in deploy", () => {
-  for (const unit of ["quorumlog@.service", "quorumlog-backup@.service"])
+  for (const unit of ["quorumlog.service", "quorumlog@.service", "quorumlog-backup@.service"])
     it(`confine ${unit} without denying what Node.js needs`, () => {
       const text = textOf(`systemd/${unit}`);
       expect(text).to.match(/^CapabilityBoundingSet=$/m);

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { portCount } from "#cli/dev/ports";
+import { portCount } from "#prod/platform/process/hosts";
 import { freePortRange, freePorts, isFree } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { eventually, program } from "./cluster.ts";

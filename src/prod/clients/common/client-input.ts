@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import { type GroupId, groupId, type NodeId, nodeId } from "../../../core/base/brand.ts";
 import { LogError } from "../../../core/base/errors.ts";
 import type { PeerAddress } from "../../../core/node/config.ts";
+import { checkedHosts, metadataOn, thisMachineOnly } from "../../platform/process/hosts.ts";
 import { parsePeers } from "../../platform/process/peer-list.ts";
 import { suggestion } from "../../platform/process/suggest.ts";
 import type { TlsOptions } from "./client-options.ts";
@@ -149,8 +150,12 @@ export function checkedTimeoutMs(timeoutMs: number, what = "timeoutMs"): number 
 }
 
 /** @throws LogError bad-configuration. */
-export function checkedZkServers(given: string | undefined): string {
-  const servers = checkedText("zkServers", given ?? "127.0.0.1:2181");
+export function checkedZkServers(options: {
+  readonly hosts?: unknown;
+  readonly zkServers?: string | undefined;
+}): string {
+  const hosts = checkedHosts(options, "zkServers") ?? [thisMachineOnly];
+  const servers = checkedText("zkServers", options.zkServers ?? metadataOn(hosts));
   const ports = servers.split(",").map((server) => Number(/^[^\s/]+:(\d{1,5})$/.exec(server)?.[1]));
   if (ports.every((port) => port >= 1 && port <= 65_535)) return servers;
   throw new LogError(

@@ -11,12 +11,14 @@ export interface TlsOptions {
 
 /** The options of the `LogClient` constructor. */
 export interface LogClientOptions {
+  /** The machines that run `quorumlog serve all`, such as `a.example,b.example,c.example`, instead of `peers`. */
+  readonly hosts?: string | readonly string[] | undefined;
   /**
    * As in `dLegerPeers`: `n0-127.0.0.1:40911;n1-...`, or the address of one node or more: `127.0.0.1:40911`. By default
-   * the three nodes of `npm start`.
+   * the nodes on this machine.
    */
   readonly peers?: string | undefined;
-  /** By default `default`. */
+  /** By default `default`. Without `peers`, `events` and `jobs` select the ports of those services. */
   readonly group?: string | undefined;
   /** The default timeout of calls; by default 10,000. */
   readonly timeoutMs?: number | undefined;
@@ -36,6 +38,7 @@ export interface LogClientOptions {
 export const defaultTimeoutMs = 10_000;
 
 export const optionNames: readonly (keyof LogClientOptions)[] = [
+  "hosts",
   "peers",
   "group",
   "timeoutMs",

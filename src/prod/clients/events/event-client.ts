@@ -58,7 +58,9 @@ export class EventClient<Event = unknown> {
       checkedObject("options", options),
       optionNames.filter((name) => name !== "sessions"),
     );
-    this.log = new LogClient(options);
+    this.log = new LogClient(
+      options.peers === undefined ? { ...options, group: options.group ?? eventsProgram } : options,
+    );
     this.timeoutMs = options.timeoutMs ?? defaultTimeoutMs;
   }
 

@@ -1,7 +1,7 @@
 // Public types. They must not depend on the types of Node.js.
 import type { CallOptions, LogClientOptions, TailOptions } from "../common/client-options.ts";
 
-/** The options of the `EventClient` constructor. */
+/** The options of the `EventClient` constructor. Without `peers`, it uses the service `events`, and the group of that name. */
 export type EventClientOptions = Omit<LogClientOptions, "sessions">;
 
 /** The options of `EventClient.append`. */

@@ -19,7 +19,7 @@ export interface EmbeddedJobsOptions<Module extends BullMqModule = BullMqModule>
   readonly timeoutMs?: number | undefined;
 }
 
-/** The options of `openJobs` for nodes that run `quorumlog serve log --program jobs`. */
+/** The options of `openJobs` for `quorumlog serve all`, or for nodes that run `quorumlog serve log --program jobs`. */
 export interface RemoteJobsOptions<Module extends BullMqModule = BullMqModule>
   extends Omit<LogClientOptions, "sessions"> {
   readonly bullmq: Module;

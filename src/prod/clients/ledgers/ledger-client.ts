@@ -5,6 +5,7 @@ import { Ledgers } from "../../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import { SystemClock } from "../../platform/ports/clock.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
+import { defaultLedgersRoot } from "../../platform/process/defaults.ts";
 import { Turns } from "../../platform/process/turn.ts";
 import { checkedLimits } from "../common/call-options.ts";
 import { type CallLimits, Calls, type RunningCall } from "../common/calls.ts";
@@ -47,6 +48,8 @@ export class LedgerClient {
   private readonly metadata: ZookeeperMetadata;
   private readonly ledgers: Ledgers;
   private readonly context: ClientContext;
+  /** Three hosts have three bookies, and must tolerate the loss of one. */
+  private readonly hasNoSpare: boolean;
   private isClosed = false;
   private connecting: Promise<void> | undefined;
 
@@ -55,6 +58,7 @@ export class LedgerClient {
     const { zkServers, ledgersRoot, zkTimeoutMs, timeoutMs } = argument(() => checkedClient(options));
     const access = argument(() => readAccess(options));
     this.servers = zkServers;
+    this.hasNoSpare = options.hosts !== undefined;
     const clock = new SystemClock(this.turns);
     const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access, identityPath: ledgersRoot };
     this.metadata = new ZookeeperMetadata(session, clock, this.turns);
@@ -83,7 +87,8 @@ export class LedgerClient {
    */
   async create(options: CreateLedgerOptions = {}): Promise<WriteHandle> {
     const limits = this.context.callLimits(options, createOptionNames);
-    const checked = checkedCreate(options);
+    const allowsAbsentBookies = this.hasNoSpare && options.ensembleSize === undefined;
+    const checked = { ...checkedCreate(options), allowsAbsentBookies };
     const writer = await this.call<LedgerWriter>(limits, (done, call) => {
       call.abandon = () => "an empty ledger may have been created";
       this.ledgers.create(checked, (error, created) => {
@@ -163,8 +168,9 @@ interface ClientSettings extends Pick<CallLimits, "timeoutMs"> {
 
 function checkedClient(options: LedgerClientOptions): ClientSettings {
   checkKeys(checkedObject("options", options), clientOptionNames);
-  const zkServers = checkedZkServers(options.zkServers);
-  const ledgersRoot = checkedText("ledgersRoot", options.ledgersRoot ?? "/ledgers");
+  const zkServers = checkedZkServers(options);
+  const defaultRoot = options.zkServers === undefined ? defaultLedgersRoot : "/ledgers";
+  const ledgersRoot = checkedText("ledgersRoot", options.ledgersRoot ?? defaultRoot);
   if (!/^(\/[^/\s]+)+$/.test(ledgersRoot))
     throw new LedgerFault("bad-arguments", `ledgersRoot is ${JSON.stringify(ledgersRoot)}; allowed: a path`);
   const timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);

@@ -4,12 +4,14 @@ import { type ClusterOptions, clusterOptionNames } from "../common/cluster-optio
 
 /** The options of the `LedgerClient` constructor. */
 export interface LedgerClientOptions extends ClusterOptions {
+  /** The machines that run `quorumlog serve all`, such as `a.example,b.example,c.example`, instead of `zkServers`. */
+  readonly hosts?: string | readonly string[] | undefined;
   /**
    * Metadata servers, ours or Apache ZooKeeper's, as a comma-separated list of `host:port`. By default
    * `127.0.0.1:2181`.
    */
   readonly zkServers?: string;
-  /** The root znode of the cluster's ledgers. By default `/ledgers`. */
+  /** The root znode of the cluster's ledgers. By default `/ledgers` with `zkServers`, and otherwise that of `quorumlog serve all` and `dev`. */
   readonly ledgersRoot?: string | undefined;
   /** The metadata session timeout. By default 10,000. */
   readonly zkTimeoutMs?: number | undefined;
@@ -18,6 +20,7 @@ export interface LedgerClientOptions extends ClusterOptions {
 }
 
 export const clientOptionNames: readonly (keyof LedgerClientOptions)[] = [
+  "hosts",
   "zkServers",
   "ledgersRoot",
   "zkTimeoutMs",
@@ -27,7 +30,7 @@ export const clientOptionNames: readonly (keyof LedgerClientOptions)[] = [
 
 /** The options of `LedgerClient.create`. */
 export interface CreateLedgerOptions extends CallOptions {
-  /** The number of bookies that the entries are striped across. By default 3. */
+  /** The number of bookies that the entries are striped across. By default 3, of which one may be down if the client has `hosts`. */
   readonly ensembleSize?: number;
   /** The number of bookies that store each entry. By default the ensemble size. */
   readonly writeQuorumSize?: number;

@@ -49,13 +49,14 @@ export class LockClient {
   constructor(options: LockClientOptions = {}) {
     const { timeoutMs, ...session } = argument(() => {
       checkKeys(checkedObject("options", options), [
+        "hosts",
         "zkServers",
         "zkTimeoutMs",
         "timeoutMs",
         ...clusterOptionNames,
       ]);
       return {
-        servers: checkedZkServers(options.zkServers),
+        servers: checkedZkServers(options),
         sessionTimeoutMs: Math.ceil(checkedTimeoutMs(options.zkTimeoutMs ?? 10_000, "zkTimeoutMs")),
         access: readAccess(options),
         timeoutMs: options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs),

@@ -4,6 +4,8 @@ import type { ClusterOptions } from "../common/cluster-options.ts";
 
 /** The options of the `LockClient` constructor. */
 export interface LockClientOptions extends ClusterOptions {
+  /** The machines that run `quorumlog serve all`, such as `a.example,b.example,c.example`, instead of `zkServers`. */
+  readonly hosts?: string | readonly string[] | undefined;
   /**
    * Metadata servers, ours or Apache ZooKeeper's, as a comma-separated list of `host:port`. By default
    * `127.0.0.1:2181`.

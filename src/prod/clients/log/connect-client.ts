@@ -4,7 +4,8 @@ import { type ClientConfig, type ClientPeer, clientConfig } from "../../../core/
 import type { Address, Network } from "../../../core/io/network.ts";
 import { SystemClock } from "../../platform/ports/clock.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
-import { defaultGroup, defaultPeers } from "../../platform/process/defaults.ts";
+import { defaultGroup } from "../../platform/process/defaults.ts";
+import { checkedHosts, peersAt } from "../../platform/process/hosts.ts";
 import { checkedNodes } from "../../platform/process/peer-list.ts";
 import { Turns } from "../../platform/process/turn.ts";
 import { DialNetwork } from "../../platform/wire/dial-network.ts";
@@ -34,9 +35,11 @@ export function connectClient(
 ): ConnectedClient {
   const turns = host?.turns ?? new Turns();
   const clock = new SystemClock(turns);
+  const group = checkedGroup(options.group ?? defaultGroup);
+  const hosts = checkedHosts(options, "peers");
   const config = clientConfig({
-    group: checkedGroup(options.group ?? defaultGroup),
-    peers: checkedNodes(checkedText("peers", options.peers ?? defaultPeers)),
+    group,
+    peers: checkedNodes(checkedText("peers", options.peers ?? peersAt(hosts, group))),
     name: checkedText("name", options.name ?? ""),
     cluster: checkedCluster(options.cluster ?? ""),
     ...limits,

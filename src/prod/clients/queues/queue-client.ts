@@ -16,6 +16,7 @@ import { Retries } from "../../../core/queue/retries.ts";
 import type { QueueContext } from "../../../core/queue/topic-leaders.ts";
 import { Worker } from "../../../core/queue/worker.ts";
 import { addAbortListener, removeAbortListener } from "../../platform/process/abort-listeners.ts";
+import { checkedHosts, nameServersOn } from "../../platform/process/hosts.ts";
 import type { Turns } from "../../platform/process/turn.ts";
 import { readTls } from "../../platform/tls/tls-files.ts";
 import { appendAll, type EntrySource, type Sized } from "../common/append-all.ts";
@@ -112,13 +113,15 @@ export class QueueClient {
   /** @throws LogError bad-configuration. */
   constructor(options: QueueClientOptions = {}) {
     checkKeys(checkedObject("options", options), [
+      "hosts",
       "nameServers",
       "timeoutMs",
       "tls",
       "accessKey",
       "secretKey",
     ]);
-    const nameServers = checkedNameServers(options.nameServers);
+    const hosts = checkedHosts(options, "nameServers");
+    const nameServers = checkedNameServers(hosts === undefined ? options.nameServers : nameServersOn(hosts));
     this.timeoutMs = checkedTimeoutMs(options.timeoutMs ?? defaultTimeoutMs);
     const files = checkedTls(options.tls);
     const material =

@@ -4,7 +4,9 @@ import type { CallOptions, TlsOptions } from "../common/client-options.ts";
 
 /** The options of the `QueueClient` constructor. */
 export interface QueueClientOptions {
-  /** `HOST:PORT` of each name server, separated by `;`. By default that of `quorumlog dev brokers`. */
+  /** The machines that run `quorumlog serve all`, such as `a.example,b.example,c.example`, instead of `nameServers`. */
+  readonly hosts?: string | readonly string[] | undefined;
+  /** `HOST:PORT` of each name server, separated by `;`. By default the one on this machine. */
   readonly nameServers?: string | undefined;
   /** The default timeout of calls; by default 10,000. */
   readonly timeoutMs?: number;

@@ -15,6 +15,7 @@ import type { StreamPorts } from "../../../core/stream/stream-ports.ts";
 import { type LocatedRecord, type ReadFrom, StreamReader } from "../../../core/stream/stream-reader.ts";
 import { deleteStream, truncateStream } from "../../../core/stream/stream-removal.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
+import { checkedHosts, namespaceOn, thisMachineOnly } from "../../platform/process/hosts.ts";
 import { promisedTask } from "../../platform/process/promised.ts";
 import { contextOf } from "../../platform/tls/tls-context.ts";
 import { appendAll, type EntrySource } from "../common/append-all.ts";
@@ -90,14 +91,18 @@ export class StreamClient {
   private isClosed = false;
 
   /** @throws LogError bad-configuration. */
-  constructor(options: StreamClientOptions) {
+  constructor(options: StreamClientOptions = {}) {
     checkKeys(checkedObject("options", options), [
+      "hosts",
       "namespace",
       "timeoutMs",
       "zkTimeoutMs",
       ...clusterOptionNames,
     ]);
-    const namespace = checkedText("namespace", options.namespace);
+    const hosts = checkedHosts(options, "namespace") ?? [thisMachineOnly];
+    // A variable that is not set must not select the local namespace.
+    const isNamed = "namespace" in options && options.hosts === undefined;
+    const namespace = isNamed ? checkedText("namespace", options.namespace as string) : namespaceOn(hosts);
     this.timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
     const access = readAccess(options);
     this.cluster = new StreamCluster(

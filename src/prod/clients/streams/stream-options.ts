@@ -5,8 +5,10 @@ import type { ClusterOptions } from "../common/cluster-options.ts";
 
 /** The options of the `StreamClient` constructor. */
 export interface StreamClientOptions extends ClusterOptions {
-  /** `distributedlog://HOST:PORT/PATH`. */
-  readonly namespace: string;
+  /** The machines that run `quorumlog serve all`, such as `a.example,b.example,c.example`, instead of `namespace`. */
+  readonly hosts?: string | readonly string[] | undefined;
+  /** `distributedlog://HOST:PORT/PATH`. By default that of `quorumlog serve all` and `dev` on this machine. */
+  readonly namespace?: string | undefined;
   /** The default timeout of calls. Without it, a call fails only when its servers are found unavailable. */
   readonly timeoutMs?: number | undefined;
   /** The metadata session timeout, after which the client starts a new session. Default: 10,000. */

@@ -48,9 +48,11 @@ export interface ServiceSettings {
   /** The port for health checks and metrics; 0 disables it. */
   readonly httpPort: number;
   readonly httpHost: string;
+  /** Whether the process serves the metrics, although the server has no HTTP port. */
+  readonly sharesMetrics?: boolean;
 }
 
-export function serviceSettingsOf(config: ReaderOf<ServiceSettings>): ServiceSettings {
+export function serviceSettingsOf(config: ReaderOf<Omit<ServiceSettings, "sharesMetrics">>): ServiceSettings {
   return {
     logLevel: config.get("logLevel"),
     httpPort: config.get("httpPort"),

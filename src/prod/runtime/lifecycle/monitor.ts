@@ -36,7 +36,7 @@ export interface MonitorOptions {
   /** The HTTP port uses it unless it is on loopback. */
   readonly tls: TlsMaterial | undefined;
   readonly logger: Logger;
-  /** Called only if there is an HTTP port. */
+  /** Called only if the metrics are served. */
   metrics(): ProcessMetrics | Promise<ProcessMetrics>;
   /** Why the service is not ready; empty when it is. */
   notReady(): readonly NotReadyReason[];
@@ -134,6 +134,13 @@ export class Monitor {
       this.stopWatching.push(logDependency(() => this.validity && whyNotValid(this.validity), logger));
     if (httpPort !== 0) await this.serveHttp(httpHost, httpPort);
     for (const host of new Set(hosts)) await this.waitForHost(host);
+  }
+
+  /** For a process that serves the metrics of several servers on one port, and samples its event loop itself. */
+  async sharedMetrics(): Promise<ProcessMetrics> {
+    const metrics = await this.options.metrics();
+    metrics.watch(this.tasks);
+    return metrics;
   }
 
   private waitForHost(host: string): Promise<void> {

@@ -52,6 +52,8 @@ export interface RaftNodeOptions extends Omit<MonitorOptions, "metrics" | "notRe
   readonly connectionsMax: number;
   /** The TLS settings of the peer port. */
   security(peers: () => readonly PeerAddress[]): Pick<NetworkOptions, "dial" | "listen">;
+  /** Whether the process serves its metrics, although it has no HTTP port. */
+  readonly sharesMetrics?: boolean | undefined;
   readonly turns?: Turns;
   readonly logService?: GrpcService;
   /** Receives trace events, in addition to the log and the metrics. */
@@ -110,7 +112,7 @@ export class RaftNode {
       return answerBackup(question, this.node.groups.values(), this.clock);
     };
     // Metrics need an event for every append, which is wasted work if they are not served.
-    const counted = options.httpPort === 0 ? [] : [this.metrics];
+    const counted = options.httpPort === 0 && options.sharesMetrics !== true ? [] : [this.metrics];
     this.log = new TraceLog(logger);
     this.trace = fanOut([...counted, this.log, this.refusals, ...(listener ? [listener] : [])]);
     const tcp = new TcpNetwork({

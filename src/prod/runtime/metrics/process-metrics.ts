@@ -44,8 +44,13 @@ export class ProcessMetrics {
 
   /** Starts sampling the event loop, which wakes the process many times per second. */
   start(tasks?: TaskHealth): void {
-    this.tasks = tasks;
+    this.watch(tasks);
     this.loop ??= new LoopDelay();
+  }
+
+  /** Reports these tasks, without sampling the event loop. */
+  watch(tasks: TaskHealth | undefined): void {
+    this.tasks = tasks;
   }
 
   close(): void {

@@ -44,10 +44,12 @@ export class BookieServer {
   private readonly turns = new Turns();
   private readonly clock = new SystemClock(this.turns);
   private readonly metrics: BookieMetrics;
-  private readonly monitor: Monitor;
+  readonly monitor: Monitor;
   private metadata: ZookeeperMetadata | undefined;
   private disk: FileDisk | undefined;
   private node: BookieNode | undefined;
+  /** Why the disk has failed. The bookie then acknowledges nothing until it is restarted. */
+  failure: string | undefined;
   private unwatch = (): void => undefined;
 
   constructor(settings: BookieSettings, logger: Logger) {
@@ -97,6 +99,7 @@ export class BookieServer {
             ? logger.info("The metadata is verified again. Resuming.")
             : logger.error(problem),
         failed: (error) => {
+          this.failure = error.message;
           logger.fatal(
             { err: error },
             `the disk failed, so no more entries will be acknowledged: ${error.message}`,

@@ -134,6 +134,7 @@ export class BrokerServer {
       directorySetting: { key: "storePathRootDir", value: settings.directory, origin: "configuration" },
       httpHost: settings.httpHost,
       httpPort: settings.httpPort,
+      sharesMetrics: settings.sharesMetrics,
       tls: tls?.material,
       security: (members) => peersOnly(tls, members),
       connectionsMax: defaultLimits.connectionsMax,

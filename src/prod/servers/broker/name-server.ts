@@ -26,7 +26,7 @@ const connectionsMax = 10_000;
 export class NameServerProcess {
   private readonly settings: NameServerSettings;
   private readonly service: NameServer;
-  private readonly monitor: Monitor;
+  readonly monitor: Monitor;
   private readonly turns = new Turns();
   private readonly clock: SystemClock;
   private readonly wires: WireTcp;

@@ -108,6 +108,7 @@ export interface NodeValues {
   dLegerPeers: string;
   dLegerSelfId: string | undefined;
   storePathRootDir: string;
+  program: string;
   listenHost: string | undefined;
   httpPort: number | undefined;
   httpHost: string;
@@ -149,6 +150,10 @@ const nodeKeys: { readonly [Key in keyof NodeValues]: KeyOptions<NodeValues[Key]
     rule: nodePath("a path, relative to the working directory or absolute"),
     flag: "data",
     doc: "The node's data directory. By default `data/` and its id.",
+  },
+  program: {
+    rule: nodePath("events, jobs, or a module that exports the class of a program"),
+    doc: "The program that runs on the log. Every node of a group needs the same.",
   },
   listenHost: {
     rule: optional(host("")),

@@ -49,6 +49,10 @@ export interface ServerConfig {
   readonly httpHost: string;
   /** The port for health checks and metrics; 0 disables it. */
   readonly httpPort: number;
+  /** Whether the process serves the metrics, although the node has no HTTP port. */
+  readonly sharesMetrics?: boolean;
+  /** The key `program`. `QuorumServer` does not load it, and needs the option `application`. */
+  readonly program?: string | undefined;
   readonly logLevel: string;
   /** How long a graceful shutdown may take. */
   readonly stopTimeoutMs: number;
@@ -65,6 +69,7 @@ const keysByEnv: ReadonlyMap<string, ConfigKey> = new Map(configKeys.map((row) =
 /** Variables of the project's other programs. */
 const otherEnv: ReadonlySet<string> = new Set([
   "QUORUMLOG_HOME",
+  "QUORUMLOG_HOSTS",
   "QUORUMLOG_DRAIN_SECONDS",
   "QUORUMLOG_NAMESPACE",
   "QUORUMLOG_METADATA",
@@ -217,6 +222,7 @@ function assemble(config: Config): ServerConfig {
     dataDirectory,
     httpHost,
     httpPort,
+    program: config.get("program") || undefined,
     logLevel: config.get("logLevel"),
     stopTimeoutMs: config.get("stopTimeoutMs"),
     settings: configKeys.map(({ key }) => config.setting(key)),

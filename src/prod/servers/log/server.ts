@@ -43,6 +43,9 @@ export interface QuorumServerOptions<P extends Application = Application> {
 /** For clients that share the process of a node with a program. */
 export let ownClientOf: (server: QuorumServer<Application>) => OwnClient;
 
+/** For a process that reports the health of several servers. */
+export let raftNodeOf: (server: QuorumServer<Application>) => RaftNode;
+
 /** A node in this process, with its disk, network, metrics and HTTP endpoints. */
 export class QuorumServer<P extends Application = Application> {
   readonly config: ServerConfig;
@@ -58,6 +61,7 @@ export class QuorumServer<P extends Application = Application> {
 
   static {
     ownClientOf = (server) => server.calls.ownClient;
+    raftNodeOf = (server) => server.raft;
   }
 
   constructor(requested: ServerConfig, logger: Logger, options: QuorumServerOptions<P> = {}) {
@@ -67,6 +71,11 @@ export class QuorumServer<P extends Application = Application> {
     const { listener, authorise = authoriseByRole } = options;
     this.slow = options.slow;
     const application = options.application?.();
+    if (requested.program !== undefined && application === undefined)
+      throw new LogError(
+        "bad-configuration",
+        `program is ${requested.program}, but only the commands load it: pass an \`application\` to QuorumServer`,
+      );
     this.hasPort = options.hasPort ?? true;
     if (!this.hasPort && application === undefined)
       throw new LogError(
@@ -101,6 +110,7 @@ export class QuorumServer<P extends Application = Application> {
       hosts: [splitAddress(node.listen).host],
       httpHost: config.httpHost,
       httpPort: config.httpPort,
+      sharesMetrics: config.sharesMetrics,
       tls: config.tls?.material,
       security: (peers) => peersAndClients(config.tls, authorise, peers),
       connectionsMax,

@@ -66,6 +66,7 @@ export class MetadataNode {
       ),
       httpHost: config.httpHost,
       httpPort: config.httpPort,
+      sharesMetrics: config.sharesMetrics,
       tls: config.tls?.material,
       security: (members) => peersOnly(config.tls, members),
       connectionsMax: defaultLimits.connectionsMax,

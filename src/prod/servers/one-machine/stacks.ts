@@ -1,17 +1,30 @@
 /** The servers of each service on one machine, and their order. Clients are loaded only where they are needed. */
+
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../../core/base/errors.ts";
 import { leadersIn, noLeaderAt } from "../../../core/broker/client/topic-route.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
-import { plainAccess } from "../../clients/common/cluster-access.ts";
+import { type ClusterAccess, plainAccess } from "../../clients/common/cluster-access.ts";
 import { RemotingClient } from "../../clients/queues/remoting-client.ts";
 import { defaultLedgersRoot, defaultNamespacePath, zkTimeoutMs } from "../../platform/process/defaults.ts";
 import { promisedTask } from "../../platform/process/promised.ts";
-import type { LocalServer, StartServers } from "./local-server.ts";
+import type { StartServers } from "./local-server.ts";
 import { local } from "./ports.ts";
 import { imports } from "./sequence.ts";
+import {
+  bookie,
+  broker,
+  brokerProxy,
+  logNode,
+  metadataServer,
+  nameServer,
+  type Placed,
+  peerListOf,
+  writeProxy,
+} from "./server-settings.ts";
+import type { LogServiceName } from "./services.ts";
 
 /** An HTTP port of 0 is disabled. */
 export type LogPorts = readonly (readonly [port: number, httpPort: number])[];
@@ -35,21 +48,28 @@ export interface BrokerPorts {
 const leaderMsMax = 60_000;
 const pollMs = 20;
 
-export const peerList = (ports: readonly number[]): string =>
-  ports.map((port, n) => `n${n}-${local(port)}`).join(";");
+export const peerList = (ports: readonly number[]): string => peerListOf(ports.map(local));
 export const metadataAt = (ports: MetadataPorts): string => ports.map(([port]) => local(port)).join(",");
 export const namespaceAt = (ports: MetadataPorts): string =>
   `distributedlog://${metadataAt(ports).replaceAll(",", ";")}${defaultNamespacePath}`;
 
-export async function startLog(start: StartServers, directory: string, nodes: LogPorts): Promise<void> {
-  const dLegerPeers = peerList(nodes.map(([port]) => port));
+const at = (directory: string, name: string, port: number): Placed => ({
+  name,
+  directory,
+  address: local(port),
+});
+
+export async function startLog(
+  start: StartServers,
+  directory: string,
+  nodes: LogPorts,
+  service: LogServiceName = "log",
+): Promise<void> {
+  const peers = nodes.map(([port]) => local(port));
   await start(
-    nodes.map(([port, httpPort], n) => {
-      const name = `log-n${n}`;
-      const storePathRootDir = path.join(directory, name);
-      const settings = { dLegerPeers, dLegerSelfId: `n${n}`, storePathRootDir, httpPort };
-      return { role: "log", name, port, settings };
-    }),
+    nodes.map(([port, httpPort], self) =>
+      logNode(at(directory, `${service}-n${self}`, port), { peers, self }, service, httpPort),
+    ),
   );
 }
 
@@ -67,8 +87,11 @@ export async function startMetadata(
       const dataDir = path.join(directory, name);
       fs.mkdirSync(dataDir, { recursive: true });
       if (raftPort !== undefined) fs.writeFileSync(path.join(dataDir, "myid"), `${n + 1}\n`);
-      const settings = { dataDir, clientPort: port, tickTime: 1_000, ...Object.fromEntries(lines) };
-      return { role: "metadata", name, port, settings };
+      return metadataServer(at(directory, name, port), {
+        clientPort: port,
+        tickTime: 1_000,
+        ...Object.fromEntries(lines),
+      });
     }),
   );
 }
@@ -81,31 +104,18 @@ export async function startStreams(
 ): Promise<void> {
   const zkServers = metadataAt(ports.metadata);
   await startMetadata(start, directory, ports.metadata);
-  await provision(zkServers);
-  await start(
-    ports.bookies.map((port, n) => {
-      const name = `bookie-${n + 1}`;
-      const settings = {
-        zkServers,
-        zkLedgersRootPath: defaultLedgersRoot,
-        bookiePort: port,
-        advertisedAddress: "127.0.0.1",
-        journalDirectory: path.join(directory, name, "journal"),
-        ledgerDirectories: path.join(directory, name, "ledgers"),
-      };
-      return { role: "bookie", name, port, settings };
-    }),
-  );
+  await provision(zkServers, plainAccess);
+  await start(ports.bookies.map((port, n) => bookie(at(directory, `bookie-${n + 1}`, port), zkServers)));
   const namespace = namespaceAt(ports.metadata);
   await start(
-    ports.proxies.map(([port, statsPort], n) => {
-      const options = { namespace, port, statsPort, shard: n + 1 };
-      return { role: "write-proxy", name: `write-proxy-${n + 1}`, port, settings: {}, options };
-    }),
+    ports.proxies.map(([port, statsPort], n) =>
+      writeProxy(at(directory, `write-proxy-${n + 1}`, port), { namespace, statsPort, shard: n + 1 }),
+    ),
   );
 }
 
-async function provision(zkServers: string): Promise<void> {
+/** Formats the ledger metadata and creates the default namespace, unless they exist. */
+export async function provision(zkServers: string, access: ClusterAccess): Promise<void> {
   const { findBinding } = await imports.run(() => import("../../../core/stream/binding.ts"));
   const { withMetadata } = await imports.run(() => import("../bookie/cluster-tools.ts"));
   const { ensureFormatted, ensureNamespace } = await imports.run(() => import("../write-proxy/provision.ts"));
@@ -117,7 +127,7 @@ async function provision(zkServers: string): Promise<void> {
       const namespace = { servers: zkServers, path: defaultNamespacePath };
       await ensureNamespace(metadata, namespace, { servers: zkServers, root: defaultLedgersRoot });
     },
-    plainAccess,
+    access,
   );
 }
 
@@ -125,48 +135,27 @@ async function provision(zkServers: string): Promise<void> {
 export async function startBrokers(
   start: StartServers,
   directory: string,
-  { nameServer, members, proxy }: BrokerPorts,
+  ports: BrokerPorts,
 ): Promise<void> {
-  const namesrvAddr = local(nameServer);
-  const kvConfigPath = path.join(directory, "name-server", "kvConfig.json");
-  await start([
-    {
-      role: "name-server",
-      name: "name-server",
-      port: nameServer,
-      settings: { listenPort: nameServer, kvConfigPath },
-    },
-  ]);
-  const servers = members.map(([port], n): LocalServer => {
-    const name = `broker-n${n}`;
-    const settings = {
-      brokerClusterName: "RaftCluster",
-      brokerName: "RaftNode00",
-      listenPort: port,
-      // The ports may be consecutive.
-      vipChannelEnabled: "false",
-      namesrvAddr,
-      storePathRootDir: path.join(directory, name),
-      dLegerPeers: peerList(members.map(([, raftPort]) => raftPort)),
-      dLegerSelfId: `n${n}`,
-    };
-    return { role: "broker", name, port, settings };
-  });
-  if (proxy !== undefined) {
-    const settings = { grpcServerPort: proxy, namesrvAddr };
-    servers.push({ role: "broker-proxy", name: "broker-proxy", port: proxy, settings });
-  }
+  const { members, proxy } = ports;
+  const namesrvAddr = local(ports.nameServer);
+  await start([nameServer(at(directory, "name-server", ports.nameServer))]);
+  const peers = members.map(([, raftPort]) => local(raftPort));
+  const servers = members.map(([port], self) =>
+    broker(at(directory, `broker-n${self}`, port), { peers, self }, namesrvAddr),
+  );
+  if (proxy !== undefined) servers.push(brokerProxy(at(directory, "broker-proxy", proxy), namesrvAddr));
   await start(servers);
   await waitForBrokerLeader(namesrvAddr);
 }
 
-async function waitForBrokerLeader(nameServer: string): Promise<void> {
+async function waitForBrokerLeader(address: string): Promise<void> {
   const client = new RemotingClient();
   try {
     for (const deadline = performance.now() + leaderMsMax; ; await pause(pollMs)) {
       try {
-        if (leadersIn((await client.send(nameServer, requests.getClusterInfo)).body).length > 0) return;
-        throw new LogError("unavailable", noLeaderAt(nameServer));
+        if (leadersIn((await client.send(address, requests.getClusterInfo)).body).length > 0) return;
+        throw new LogError("unavailable", noLeaderAt(address));
       } catch (error) {
         if (!(error instanceof LogError) || performance.now() > deadline) throw error;
       }

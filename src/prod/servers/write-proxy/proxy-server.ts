@@ -59,7 +59,7 @@ export class ProxyServer {
   private readonly logger: Logger;
   private readonly cluster: StreamCluster;
   private readonly metrics: ProxyMetrics;
-  private readonly monitor: Monitor;
+  readonly monitor: Monitor;
   private readonly accessControl: AccessControl;
   private readonly grpc = new Server({ ...serverOptions, "grpc.keepalive_timeout_ms": keepaliveMsMax });
   private readonly port: GrpcListener;

@@ -24,7 +24,7 @@ const withdrawMsMax = 500;
 export class GrpcProxyServer {
   private readonly settings: GrpcProxySettings;
   private readonly logger: Logger;
-  private readonly monitor: Monitor;
+  readonly monitor: Monitor;
   private readonly proxy: GrpcProxy;
   private readonly acl: WatchedAcl | undefined;
   private readonly client: RemotingClient;

@@ -1,0 +1,71 @@
+import { expect } from "chai";
+import { skipLoudly } from "../../support/skip.ts";
+import { Containers } from "../deploy/containers.ts";
+import { GuideShell } from "../support/guide-shell.ts";
+import { Load } from "./load.ts";
+
+const hosts = ["a", "b", "c"];
+
+describe("e2e: quorumlog serve all on three machines, with TLS", function () {
+  this.timeout(400_000);
+  let machines: Containers;
+  const type = (command: string): Promise<string> => machines.type(command);
+
+  before(async function () {
+    const lacks = GuideShell.lacks();
+    if (lacks !== undefined) skipLoudly(this, lacks);
+    machines = await Containers.open();
+  });
+  after(() => machines?.close());
+
+  const serve = (host: string, list = "a,b,c", data = `data-${host}`): Promise<string> =>
+    type(
+      `{ ip netns exec host${hosts.indexOf(host) + 1} quorumlog serve all --data ${data} --hosts ${list} --tls certs/${host} 2>> ${host}.log & }; pid_${host}=$!`,
+    );
+  const ready = async (...names: string[]): Promise<void> => {
+    for (const name of names)
+      await machines.until(`curl -sf --cacert certs/ca.pem https://${name}:41911/readyz`);
+  };
+  let load: Load;
+
+  it("grows from one host under writes", async () => {
+    await machines.start(hosts.map((name) => ({ name, command: ["true"], environment: {} })));
+    const advice = await type("quorumlog certs --out certs --hosts a,b,c");
+    for (const line of advice.match(/export .*/g) ?? []) await type(line);
+    await serve("a", "a");
+    await ready("a");
+    load = new Load(machines, "load");
+    await load.start();
+    await serve("b");
+    await serve("c");
+    await type("kill $pid_a && wait $pid_a");
+    await serve("a");
+    await ready("b", "c", "a");
+    await machines.until("[ ! -e data-a/bookie-1c ]");
+    await machines.until("quorumlog status > status.log");
+    expect(await type("cat status.log")).to.contain("27 of 27 servers ready");
+  });
+
+  it("keeps every service while each host is killed, and while each is cut off", async () => {
+    for (const [at, host] of hosts.entries()) {
+      await type(`kill -9 $pid_${host}; wait $pid_${host}; true`);
+      await load.progress();
+      await serve(host);
+      await ready(host);
+      await type(`ip link set tohost${at + 1} nomaster && sleep 1`);
+      await load.progress();
+      await type(`ip link set tohost${at + 1} master lan`);
+      await machines.until("quorumlog status > status.log");
+    }
+    await load.stop();
+    console.log(await load.check());
+  });
+
+  it("restores its backup on an empty machine", async () => {
+    await type("quorumlog backup --data data-b --to backup && kill -9 $pid_a $pid_b $pid_c");
+    await type("quorumlog restore --from backup --data restored && export QUORUMLOG_HOSTS=a");
+    await serve("a", "a", "restored");
+    await ready("a");
+    await load.check();
+  });
+});
