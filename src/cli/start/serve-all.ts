@@ -69,7 +69,8 @@ async function startConsole(config: HostConfig, own: Host, logger: Logger): Prom
   const credentials = { access: readAccess(credentialsOf(config, "client-reader")), keys: clientKeys() };
   const sources = { seeds: seedsOn(hosts, services), paths: [], credentials, timeoutMs: 1_000 };
   try {
-    logger.info(`the console is at ${await new ConsoleServer({ sources }).listen("127.0.0.1", consolePort)}`);
+    const server = new ConsoleServer({ sources, waitsForVisitor: true });
+    logger.info(`the console is at ${await server.listen("127.0.0.1", consolePort)}`);
   } catch (error) {
     if (!(error instanceof CommandFault)) throw error;
     logger.warn(`there is no console: ${error.message.replace("--port", "--console-port")}`);

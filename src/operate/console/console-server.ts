@@ -20,6 +20,8 @@ export interface ConsoleOptions {
   /** PEM texts. With them, the console serves HTTPS. */
   readonly https?: { readonly cert: string; readonly key: string } | undefined;
   readonly users?: ReadonlyMap<string, string> | undefined;
+  /** With true, it asks no server until a page is opened, so its charts begin then. */
+  readonly waitsForVisitor?: boolean;
 }
 
 const connectionsMax = 256;
@@ -49,7 +51,7 @@ export class ConsoleServer {
   private readonly clients: BrowserClients;
   private readonly inFlight = { page: 0, tail: 0 };
 
-  constructor({ sources, https, users }: ConsoleOptions) {
+  constructor({ sources, https, users, waitsForVisitor }: ConsoleOptions) {
     const limits = { headersTimeout: 10_000, requestTimeout: 20_000, connectionsCheckingInterval: 2_000 };
     const serve = (request: IncomingMessage, response: ServerResponse): void =>
       void this.serve(request, response);
@@ -63,7 +65,7 @@ export class ConsoleServer {
     const holdsCredentials = (access.tls?.key ?? access.login ?? keys) !== undefined;
     this.gate = new Gate({ https, users, holdsCredentials });
     this.clients = new BrowserClients(sources.credentials);
-    this.watcher = new ClusterWatcher(sources, reportBug);
+    this.watcher = new ClusterWatcher(sources, reportBug, waitsForVisitor);
   }
 
   /** @param port 0 for any. @returns the console's URL. @throws CommandFault unavailable. */

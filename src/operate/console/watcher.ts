@@ -24,11 +24,14 @@ export class ClusterWatcher {
   /** Undefined during a round. */
   private timer: NodeJS.Timeout | undefined;
   private isClosed = false;
+  /** No round has begun yet. */
+  private isAsleep: boolean;
 
-  constructor(sources: Sources, onError: (error: unknown) => void) {
+  constructor(sources: Sources, onError: (error: unknown) => void, waitsForVisitor = false) {
     this.collector = new Collector(sources);
     this.onError = onError;
-    void this.poll();
+    this.isAsleep = waitsForVisitor;
+    if (!waitsForVisitor) void this.poll();
   }
 
   /** A recent round other than the given one. */
@@ -36,7 +39,9 @@ export class ClusterWatcher {
     const { last } = this;
     const ageMs = performance.now() - (last?.endedAt ?? 0);
     if (last !== undefined && last.live.round !== after && ageMs < 2 * watchedMs) return last;
-    if (this.timer !== undefined) this.schedule(watchedMs - ageMs);
+    if (this.isAsleep) this.schedule(0);
+    else if (this.timer !== undefined) this.schedule(watchedMs - ageMs);
+    this.isAsleep = false;
     return (await once(this.rounds, "round", { signal }))[0] as Round;
   }
 

@@ -43,7 +43,7 @@ const readers = {
   jobs: async () => (await jobs.getWaiting()).map(({ id }) => id),
   async topics(wanted) {
     const seen = new Set();
-    await queue.work(
+    void queue.work(
       "t",
       { group: `g${Date.now()}`, from: "start", concurrency: 64 },
       (job) => void seen.add(job.text),

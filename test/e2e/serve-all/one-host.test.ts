@@ -33,7 +33,8 @@ describe("e2e: quorumlog serve all on one machine", function () {
     await load.check();
   });
 
-  it("has one page of metrics", async () => {
+  it("has a console, and one page of metrics", async () => {
+    expect(await type("curl -sf http://127.0.0.1:8090/api/live")).to.contain("127.0.0.1:40921");
     const page = await type("curl -sf http://127.0.0.1:41911/metrics");
     expect(page.match(/^process_resident_memory_bytes/gm)).to.have.length(1);
     expect(page.match(/^quorumlog_has_leader\{.*server=.* 1$/gm)).to.have.length(5);
