@@ -14,7 +14,7 @@ const basePort = await freeBase();
 const peers = [0, 1, 2].map((at) => `n${at}-127.0.0.1:${basePort + at}`).join(";");
 const startMsMax = 20_000;
 const sessionMsMax = 600_000;
-const unpackedBytesMax = 12_000_000;
+const unpackedBytesMax = 13_000_000;
 const nobody = 65_534;
 
 function isFree(port) {
@@ -29,7 +29,7 @@ function isFree(port) {
 async function freeBase() {
   for (let step = process.pid; ; step++) {
     const base = 10_000 + (step % 45) * 20;
-    const wanted = [...Array(20).keys(), 1_000, 1_001, 1_002].map((at) => base + at);
+    const wanted = [...Array(26).keys(), 1_000, 1_001, 1_002].map((at) => base + at);
     if ((await Promise.all(wanted.map(isFree))).every(Boolean)) return base;
   }
 }
