@@ -15,7 +15,12 @@ import { commandFrom } from "../../prod/platform/process/invocation.ts";
 import { exportCommand } from "../../prod/platform/process/platform.ts";
 import type { StartServers } from "../../prod/servers/one-machine/local-server.ts";
 import { isFree, local } from "../../prod/servers/one-machine/ports.ts";
-import { type ServiceName, serviceNames, withNeeded } from "../../prod/servers/one-machine/services.ts";
+import {
+  devPortsFile,
+  type ServiceName,
+  serviceNames,
+  withNeeded,
+} from "../../prod/servers/one-machine/services.ts";
 import {
   metadataAt,
   namespaceAt,
@@ -41,8 +46,7 @@ interface Values {
 }
 
 const name = "quorumlog dev";
-/** Records the ports of a data directory: the stored group members and bookie ids contain them. */
-const portsFile = "dev.json";
+const builtInServices: readonly ServiceName[] = ["events", "jobs"];
 /** Loading its modules grows a server's young generation by up to 25 MiB, which a light load does not need. */
 const nodeFlags = ["--max-semi-space-size=2"];
 
@@ -87,7 +91,9 @@ export async function devCommand(args: readonly string[]): Promise<number> {
   const code = runCommander(program, args);
   if (code !== undefined) return code;
   const { data, basePort: wanted, json = false, program: logProgram } = program.opts<Values>();
-  const chosen = program.args.length === 0 ? serviceNames : (program.args as ServiceName[]);
+  // A log that runs a built-in program replaces the service of that name, so that clients find one store.
+  const byDefault = serviceNames.filter((one) => one !== logProgram || !builtInServices.includes(one));
+  const chosen = program.args.length === 0 ? byDefault : (program.args as ServiceName[]);
   const stacks = withNeeded(chosen.includes("brokers") ? [...chosen, "broker-proxy"] : chosen);
   if (logProgram !== undefined && !stacks.includes("log")) {
     process.stderr.write("error: --program applies to the service log, which is not among those to run\n");
@@ -112,7 +118,7 @@ export async function devCommand(args: readonly string[]): Promise<number> {
     nodeFlags,
     async start(services, directory) {
       fs.writeFileSync(
-        path.join(directory, portsFile),
+        path.join(directory, devPortsFile),
         `${JSON.stringify({ basePort: basePort ?? null })}\n`,
       );
       if (!json) process.stderr.write(`starting ${stacks.join(", ")} in ${directory}\n`);
@@ -145,7 +151,7 @@ function shown({ role, address, pid, log }: RunningService): object {
 
 /** The base port that a data directory was created with, or else the wanted one. @throws CommandFault */
 function basePortFor(directory: string, wanted: number | undefined): number | undefined {
-  const file = path.join(directory, portsFile);
+  const file = path.join(directory, devPortsFile);
   if (!fs.existsSync(file)) return wanted;
   let stored: unknown;
   try {

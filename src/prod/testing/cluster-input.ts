@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { LogError } from "../../core/base/errors.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import { checkedObject, checkKeys } from "../clients/common/client-input.ts";
-import { builtInPrograms, isApplication } from "../servers/log/load-program.ts";
+import { isApplication } from "../servers/log/load-program.ts";
 import { serviceNames, withNeeded } from "../servers/one-machine/services.ts";
 import type { TestClusterOptions, TestService } from "./start-cluster.ts";
 
@@ -10,6 +10,7 @@ export interface ClusterPlan {
   /** With those that the chosen ones include. */
   readonly services: ReadonlySet<TestService>;
   readonly nodes: number;
+  /** The program of the service `log`. */
   readonly application: (() => Application) | undefined;
   readonly logLevel: string;
   /** That of the log nodes. By default, an exception in the test's own program is not hidden. */
@@ -52,19 +53,12 @@ export function checkedClusterOptions(options: TestClusterOptions): ClusterPlan 
   // A class is a function too, but cannot be called.
   if (application !== undefined && (typeof application !== "function" || /^class\b/.test(`${application}`)))
     throw wrong("application", application, "a function that creates the program, such as () => new Store()");
-  const [builtIn, other] = new Set(services.filter((service) => builtInPrograms.has(service)));
-  if (builtIn !== undefined && (application ?? other) !== undefined)
-    throw new LogError(
-      "bad-configuration",
-      `a log runs one program: remove ${other === undefined ? "application" : `"${other}"`}, or "${builtIn}" from services`,
-    );
   if (application !== undefined && !services.includes("log"))
     throw new LogError("bad-configuration", 'application runs on the log: add "log" to services');
   return {
-    // A test cluster has one log, which runs the program.
-    services: new Set(withNeeded(builtIn === undefined ? services : [...services, "log"])),
+    services: new Set(withNeeded(services)),
     nodes: checkedChoice("nodes", nodes, [1, 3]),
-    application: builtInPrograms.get(builtIn) ?? (application && (() => checkedProgram(application()))),
+    application: application && (() => checkedProgram(application())),
     logLevel: checkedChoice("logLevel", logLevel, ["silent", "error", "warn", "info", "debug"]),
     nodeLogLevel: options.logLevel ?? (application === undefined ? logLevel : "error"),
   };

@@ -7,13 +7,14 @@ import { LogError } from "../../core/base/errors.ts";
 import { kibibyte, mebibyte } from "../../core/base/units.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
-import { defaultLedgersRoot } from "../platform/process/defaults.ts";
+import { defaultGroup, defaultLedgersRoot } from "../platform/process/defaults.ts";
 import type { Role } from "../platform/process/roles.ts";
 import { groupNotReady } from "../runtime/lifecycle/raft-readiness.ts";
 import { makeLogger } from "../runtime/logging/logging.ts";
 import type { QuorumServer } from "../servers/log/server.ts";
 import type { LocalServer } from "../servers/one-machine/local-server.ts";
 import { local } from "../servers/one-machine/ports.ts";
+import { type LogServiceName, logServices } from "../servers/one-machine/services.ts";
 import {
   type BrokerPorts,
   type LogPorts,
@@ -51,7 +52,9 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
   readonly directory: string = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-test-"));
   private readonly plan: ClusterPlan;
   private readonly block: PortBlock;
-  private readonly ports: { log: LogPorts; streams: StreamPorts; brokers: Required<BrokerPorts> };
+  private readonly ports: { streams: StreamPorts; brokers: Required<BrokerPorts> };
+  /** The chosen ones of `log`, `events` and `jobs`. If there is only one, it is also "the log". */
+  private readonly logs: ReadonlyMap<LogServiceName, LogPorts>;
   private readonly logger: Logger;
   /** In the order of their first start, so each comes after those that it depends on. */
   private readonly slots: ServerSlot[] = [];
@@ -78,8 +81,9 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
     this.logger = makeLogger(plan.logLevel, { write: (line) => void process.stderr.write(line) });
     const { take } = block;
     const perNode = <T>(ports: () => T): T[] => Array.from({ length: plan.nodes }, ports);
+    const logs = logServices.filter((service) => plan.services.has(service));
+    this.logs = new Map(logs.map((service) => [service, perNode(() => [take(), 0] as const)]));
     this.ports = {
-      log: perNode(() => [take(), 0]),
       streams: {
         metadata: plan.nodes === 1 ? [[take()]] : perNode(() => [take(), take()]),
         // Ledgers are written to three bookies by default.
@@ -96,7 +100,7 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
     const start = this.startServers.bind(this);
     const { proxy: _, ...withoutProxy } = ports.brokers;
     const stacks = [
-      services.has("log") && startLog(start, directory, ports.log),
+      ...[...this.logs].map(([service, nodes]) => this.startLog(service, nodes)),
       services.has("streams")
         ? startStreams(start, directory, ports.streams)
         : services.has("metadata") && startMetadata(start, directory, ports.streams.metadata),
@@ -108,9 +112,24 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
       if (result.status === "rejected") throw result.reason;
   }
 
+  /** Every log has the default group, so that a client needs only `peers`. */
+  private startLog(service: LogServiceName, nodes: LogPorts): Promise<void> {
+    const isPlain = service === "log";
+    const more = { dLegerGroup: defaultGroup, ...(!isPlain && { program: service }) };
+    const start = (servers: readonly LocalServer[]): Promise<void> =>
+      this.startServers(
+        servers.map((server) => ({ ...server, settings: { ...server.settings, ...more } })),
+        isPlain ? this.plan.application : undefined,
+      );
+    return startLog(start, this.directory, nodes, this.logs.size === 1 ? "log" : service);
+  }
+
   /** Also waits until each member of a new group votes, so that the test can stop any of them. */
-  private async startServers(servers: readonly LocalServer[]): Promise<void> {
-    const { application, nodes, logLevel, nodeLogLevel } = this.plan;
+  private async startServers(
+    servers: readonly LocalServer[],
+    application?: () => Application,
+  ): Promise<void> {
+    const { nodes, logLevel, nodeLogLevel } = this.plan;
     const slots = servers.map((server) => {
       const level = server.role === "log" ? nodeLogLevel : logLevel;
       const logger = this.logger.child({ server: server.name }, { level });
@@ -135,7 +154,25 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
   }
 
   get peers(): string {
-    return this.addressOf("log", peerList(this.ports.log.map(([port]) => port)));
+    if (this.logs.size <= 1) return this.peersOf("log");
+    const calls = [...this.logs.keys()].map((service) => `peersOf("${service}")`).join(" or ");
+    throw new LogError("bad-configuration", `this cluster has several logs: use ${calls} instead of peers`);
+  }
+
+  peersOf(service: LogServiceName): string {
+    return peerList(this.portsOf(checkedChoice("the service", service, logServices)).map(([port]) => port));
+  }
+
+  private portsOf(service: LogServiceName): LogPorts {
+    const [first, second] = this.logs.values();
+    if (service === "log" && first !== undefined && second === undefined) return first;
+    this.require(service);
+    return this.logs.get(service) as LogPorts;
+  }
+
+  private nodesOf(service: LogServiceName): readonly ServerSlot[] {
+    const ports = this.portsOf(service);
+    return this.slots.filter(({ plan }) => ports.some(([port]) => port === plan.port));
   }
 
   get metadata(): string {
@@ -177,8 +214,10 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
   }
 
   async leader(service: keyof typeof raftRoles): Promise<string> {
-    this.require(checkedChoice("the service", service, ["log", "events", "jobs", "metadata", "brokers"]));
-    const members = this.withRole(raftRoles[service]);
+    checkedChoice("the service", service, [...logServices, "metadata", "brokers"]);
+    const isLog = service !== "metadata" && service !== "brokers";
+    if (!isLog) this.require(service);
+    const members = isLog ? this.nodesOf(service) : this.withRole(raftRoles[service]);
     return await this.until(`${service} has no leader`, members, () => {
       const leader = members.find(({ status }) => status?.role === "leader");
       const term = leader?.status?.term;
@@ -188,11 +227,8 @@ export class EmbeddedCluster<P extends Application> implements TestCluster<P> {
   }
 
   logNode(server?: string): QuorumServer<P> {
-    this.require("log");
-    const nodes = this.withRole("log");
-    const found = (server === undefined ? nodes : [this.slotOf(server, nodes)]).find(
-      ({ running }) => running,
-    );
+    const nodes = server === undefined ? this.nodesOf("log") : [this.slotOf(server, this.withRole("log"))];
+    const found = nodes.find(({ running }) => running);
     if (found !== undefined) return found.running as QuorumServer<P>;
     throw new LogError(
       "unavailable",

@@ -3,9 +3,9 @@ import { LogError } from "../../core/base/errors.ts";
 import { isFree, occupy } from "../servers/one-machine/ports.ts";
 
 /** Below the ports that Linux, macOS and Windows assign to connections, and below the brokers' default ports. */
-const [portMin, portMax] = [28_000, 30_899] as const;
+const [portMin, portMax] = [28_000, 30_879] as const;
 /** Enough for every service with three nodes. */
-const blockSize = 25;
+const blockSize = 30;
 const blockCount = (portMax + 1 - portMin) / blockSize;
 
 export interface PortBlock {

@@ -6,9 +6,9 @@ import { checkedClusterOptions } from "./cluster-input.ts";
 import { EmbeddedCluster } from "./embedded-cluster.ts";
 
 /**
- * A service of a test cluster. `events` and `jobs` are the log with the program for `EventClient` or for BullMQ.
- * `streams` includes ledgers and
- * `metadata`, which is all that locks need. `broker-proxy` adds the proxy for RocketMQ's gRPC clients to `brokers`.
+ * A service of a test cluster. `events` and `jobs` are logs with the program for `EventClient` or for BullMQ.
+ * `streams` includes ledgers and `metadata`, which is all that locks need. `broker-proxy` adds the proxy for
+ * RocketMQ's gRPC clients to `brokers`.
  */
 export type TestService = "log" | "events" | "jobs" | "metadata" | "streams" | "brokers" | "broker-proxy";
 
@@ -18,7 +18,7 @@ export interface TestClusterOptions<P extends Application = Application> {
   readonly services?: readonly TestService[];
   /** The number of log nodes, metadata servers, write proxies and brokers. There are always three bookies. Default: 1. */
   readonly nodes?: 1 | 3;
-  /** Creates a new program for a log node, each time that one starts. */
+  /** Creates a new program for a node of `log`, each time that one starts. */
   readonly application?: () => P;
   /** The servers log to standard error at this level. Default: `silent`, but `error` for the nodes that run `application`. */
   readonly logLevel?: "silent" | "error" | "warn" | "info" | "debug";
@@ -29,8 +29,10 @@ export interface TestClusterOptions<P extends Application = Application> {
  * LogError `bad-configuration`.
  */
 export interface TestCluster<P extends Application = Application> {
-  /** The option `peers` of `LogClient`, `EventClient` and `openJobs`. */
+  /** The option `peers` of `LogClient`, `EventClient` or `openJobs`, if the cluster runs only one of their services. */
   readonly peers: string;
+  /** The same for a cluster with several of them. */
+  peersOf(service: "log" | "events" | "jobs"): string;
   /** The option `zkServers` of `LockClient` and `LedgerClient`. */
   readonly metadata: string;
   /** The option `ledgersRoot` of `LedgerClient`. */
@@ -47,7 +49,7 @@ export interface TestCluster<P extends Application = Application> {
   readonly servers: readonly string[];
   /** Waits until a majority of the service's servers follow one leader, for at most 30 s. @returns its name. */
   leader(service: "log" | "events" | "jobs" | "metadata" | "brokers"): Promise<string>;
-  /** A running log node, by default any, for `propose` and `query`. A restart replaces the object. */
+  /** A running log node, by default any of `log`, for `propose` and `query`. A restart replaces the object. */
   logNode(server?: string): QuorumServer<P>;
   /** Stops a server gracefully, as SIGTERM does. */
   stop(server: string): Promise<void>;

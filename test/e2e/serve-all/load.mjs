@@ -67,31 +67,33 @@ const readers = {
 
 async function write(name) {
   const acknowledged = [];
-  let [gapMs, last, failure] = [0, performance.now(), undefined];
-  for (let n = 0; failure !== undefined || !fs.existsSync(`${file}.stop`); n++, await pause(250)) {
+  const times = [];
+  let failure;
+  for (let n = 0; failure !== undefined || !fs.existsSync(`${file}.stop`); n++, await pause(100)) {
     try {
       acknowledged.push(await writers[name](`${file}-${n}`));
-      gapMs = Math.max(gapMs, Math.round(performance.now() - last));
-      [last, failure] = [performance.now(), undefined];
+      times.push(Date.now());
+      failure = undefined;
       fs.writeFileSync(`${file}.${name}.progress`, "");
     } catch (error) {
       failure = error;
-      console.error(name, error.message);
+      console.error(new Date(), name, error.message);
     }
   }
-  return [name, { acknowledged, gapMs }];
+  return [name, { acknowledged, times }];
 }
 
 if (mode === "write") {
   await Promise.all([queue.create("t"), streams.create("s")]);
-  fs.writeFileSync(file, JSON.stringify(await Promise.all(Object.keys(writers).map(write))));
+  const { signal } = await locks.acquire(file);
+  const services = await Promise.all(Object.keys(writers).map(write));
+  fs.writeFileSync(file, JSON.stringify({ services, hasKeptLock: !signal.aborted }));
 } else {
-  const checks = JSON.parse(fs.readFileSync(file)).map(async ([name, { acknowledged, gapMs }]) => {
+  const checks = JSON.parse(fs.readFileSync(file)).services.map(async ([name, { acknowledged }]) => {
     const found = await readers[name](acknowledged);
     const lost = acknowledged.filter((one) => !found.includes(one));
     if (lost.length > 0 || acknowledged.length === 0) throw new Error(`${name} lost: ${lost}`);
-    return `${name}: ${acknowledged.length} acknowledged, longest gap ${gapMs} ms`;
   });
-  console.log((await Promise.all(checks)).join("\n"));
+  await Promise.all(checks);
 }
 process.exit(0);

@@ -1,5 +1,7 @@
+import { pathToFileURL } from "node:url";
 import { expect } from "chai";
 import { skipLoudly } from "../../support/skip.ts";
+import { projectRoot } from "../../support/sources.ts";
 import { Containers } from "../deploy/containers.ts";
 import { GuideShell } from "../support/guide-shell.ts";
 import { Load } from "./load.ts";
@@ -47,6 +49,28 @@ describe("e2e: quorumlog serve all on one machine", function () {
     expect(await refusal("--data other --hosts 10.9.0.100")).to.match(/without encryption.*exit 78/s);
     await type("echo broker.listenPort=1 > all.conf");
     expect(await refusal("--data other -c all.conf")).to.match(/all.conf:1\) is decided.*exit 78/s);
+  });
+
+  it("refuses the directory of `dev` or of a single server, whose data it would not serve", async () => {
+    await type("mkdir dev && touch dev/dev.json");
+    for (const directory of ["dev", "data/log"])
+      expect(await type(`quorumlog serve all --data ${directory}; echo "exit $?"`)).to.match(
+        /holds the data of .*exit 78/s,
+      );
+  });
+
+  it("exits when one service fails", async () => {
+    const module = `import { Program } from "${pathToFileURL(`${projectRoot}/dist/prod/server-exports.js`)}";
+      export default class extends Program { check(input) { return input; } execute() { throw new Error("a bug"); } }`;
+    await type(`cat > failing.mjs << 'END'\n${module}\nEND`);
+    await type(
+      "{ quorumlog serve all --data failing --hosts 127.0.0.1:20000 --program failing.mjs 2> failing.log & }; failing=$!",
+    );
+    await machines.until("curl -sf http://127.0.0.1:20003/readyz");
+    await type("{ quorumlog log append 1 --hosts 127.0.0.1:20000 > append.log 2>&1 & }");
+    expect(await type('wait $failing; echo "exit $?"; cat failing.log')).to.match(
+      /exit 1\n.*log has failed: .*a bug/s,
+    );
   });
 
   it("restores one backup of all services into an empty directory", async () => {

@@ -27,6 +27,15 @@ describe("e2e: quorumlog serve all on three machines, with TLS", function () {
       await machines.until(`curl -sf --cacert certs/ca.pem https://${name}:41911/readyz`);
   };
   let load: Load;
+  /** Lasts until the cluster is healthy again, because the return of a host can also cause a gap. */
+  const during = async (title: string, fault: () => Promise<unknown>): Promise<void> => {
+    const since = Date.now();
+    await fault();
+    await ready(...hosts);
+    await machines.until("quorumlog status > status.log");
+    await load.progress();
+    load.note(title, since);
+  };
 
   it("grows from one host under writes", async () => {
     await machines.start(hosts.map((name) => ({ name, command: ["true"], environment: {} })));
@@ -38,27 +47,51 @@ describe("e2e: quorumlog serve all on three machines, with TLS", function () {
     await load.start();
     await serve("b");
     await serve("c");
-    await type("kill $pid_a && wait $pid_a");
-    await serve("a");
-    await ready("b", "c", "a");
-    await machines.until("[ ! -e data-a/bookie-1c ]");
-    await machines.until("quorumlog status > status.log");
+    await during("growth", async () => {
+      await type("kill $pid_a && wait $pid_a");
+      await serve("a");
+      await ready("b", "c", "a");
+      await machines.until("[ ! -e data-a/bookie-1c ]");
+    });
     expect(await type("cat status.log")).to.contain("27 of 27 servers ready");
   });
 
   it("keeps every service while each host is killed, and while each is cut off", async () => {
     for (const [at, host] of hosts.entries()) {
-      await type(`kill -9 $pid_${host}; wait $pid_${host}; true`);
-      await load.progress();
-      await serve(host);
-      await ready(host);
-      await type(`ip link set tohost${at + 1} nomaster && sleep 1`);
-      await load.progress();
-      await type(`ip link set tohost${at + 1} master lan`);
-      await machines.until("quorumlog status > status.log");
+      await during(`${host} killed`, async () => {
+        await type(`kill -9 $pid_${host}; wait $pid_${host}; true`);
+        await load.progress();
+        await serve(host);
+      });
+      await during(`${host} cut off`, async () => {
+        await type(`ip link set tohost${at + 1} nomaster && sleep 1`);
+        await load.progress();
+        await type(`ip link set tohost${at + 1} master lan`);
+      });
     }
+  });
+
+  it("keeps every service during the restarts of a rolling upgrade", async () => {
+    await during("rolling restart", async () => {
+      for (const host of hosts) {
+        await type(
+          `quorumlog status --safe-to-stop ${host} --watch && kill $pid_${host} && wait $pid_${host}`,
+        );
+        const next = host === "a" ? "b" : "a";
+        expect(await type(`quorumlog status --safe-to-stop ${next}; echo "exit $?"`)).to.contain("exit 12");
+        await serve(host);
+      }
+    });
+  });
+
+  it("refills the first host after it has lost its directory, and has lost nothing", async () => {
+    await during("a replaced", async () => {
+      await type("kill -9 $pid_a; wait $pid_a; rm -r data-a");
+      await serve("a");
+    });
     await load.stop();
-    console.log(await load.check());
+    console.table((await load.report()).gaps);
+    await load.check();
   });
 
   it("restores its backup on an empty machine", async () => {

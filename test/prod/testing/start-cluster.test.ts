@@ -1,8 +1,10 @@
 import { createHook } from "node:async_hooks";
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
+import * as bullmq from "bullmq";
 import { expect } from "chai";
-import { LockClient, LogClient, QueueClient, StreamClient } from "#prod/index";
+import { openJobs } from "#prod/bullmq";
+import { EventClient, LockClient, LogClient, QueueClient, StreamClient } from "#prod/index";
 import { Program } from "#prod/server-exports";
 import { isFree, occupy } from "#prod/servers/one-machine/ports";
 import { reservePorts } from "#prod/testing/port-block";
@@ -97,7 +99,7 @@ describe("startCluster", function () {
       [{ nodes: 2 }, /nodes is 2; allowed: 1, 3/],
       [{ application: Counter }, /a function that creates the program/],
       [{ services: ["brokers"], application: () => new Counter() }, /add "log" to services/],
-      [{ services: ["events"], application: () => new Counter() }, /a log runs one program/],
+      [{ services: ["events"], application: () => new Counter() }, /add "log" to services/],
       [null, /allowed: an object/],
     ]) {
       const error = await failureOf(startCluster(options));
@@ -134,6 +136,21 @@ describe("startCluster", function () {
     }
     expect(lines).to.have.length(1);
     expect(lines[0]).to.include("a bug in execute");
+  });
+
+  check("runs a log with a program, events and jobs side by side @slow", async () => {
+    const services = ["log", "events", "jobs", "streams", "broker-proxy"] as const;
+    await using cluster = await startCluster({ services, nodes: 3, application: () => new Counter() });
+    expect(() => cluster.peers).to.throw('use peersOf("log") or peersOf("events") or peersOf("jobs")');
+    const leader = await cluster.leader("events");
+    expect(leader).to.match(/^events-n/);
+    await cluster.crash(leader);
+    await using events = new EventClient({ peers: cluster.peersOf("events"), timeoutMs: 30_000 });
+    expect(await events.append("s", [1], { expectedVersion: 0 })).to.include({ version: 1 });
+    expect(await cluster.logNode().propose(2)).to.equal(2);
+    await using jobs = await openJobs({ bullmq, peers: cluster.peersOf("jobs") });
+    const queue = new bullmq.Queue("q", { connection: {} }, jobs.backend);
+    expect((await queue.add("j", {}).finally(() => queue.close())).id).to.equal("1");
   });
 
   check("admits more metadata clients from one address than a production server does @slow", async () => {

@@ -40,17 +40,23 @@ import type {
   ReadEventsOptions,
   TailEventsOptions,
 } from "./event-options.ts";
+import { LocalStore } from "./local-store.ts";
 
 /**
  * Stores JSON events in streams, on a log that runs the program `events`. See docs/EVENTS.md. Create one client and
  * share it.
  */
 export class EventClient<Event = unknown> {
-  private readonly log: LogClient;
+  /** The log that the options name; by default the service `events`. */
+  private readonly named: LogClient;
+  /** Set if the options have no address. */
+  private readonly local: LocalStore | undefined;
   private readonly timeoutMs: number;
   private readonly writer = new EventWriter();
   private readonly turns = new Turns();
-  private readonly window = new ReadWindow(new SystemClock(this.turns), () => receivingAtOf(this.log));
+  private readonly window = new ReadWindow(new SystemClock(this.turns), () =>
+    receivingAtOf(this.log ?? this.named),
+  );
 
   /** @throws LogError bad-configuration. */
   constructor(options: EventClientOptions = {}) {
@@ -58,10 +64,21 @@ export class EventClient<Event = unknown> {
       checkedObject("options", options),
       optionNames.filter((name) => name !== "sessions"),
     );
-    this.log = new LogClient(
+    this.named = new LogClient(
       options.peers === undefined ? { ...options, group: options.group ?? eventsProgram } : options,
     );
+    const hasAddress = (options.peers ?? options.hosts) !== undefined;
+    this.local = hasAddress ? undefined : new LocalStore(this.named, options);
     this.timeoutMs = options.timeoutMs ?? defaultTimeoutMs;
+  }
+
+  /** Undefined until the store of this machine has been found. */
+  private get log(): LogClient | undefined {
+    return this.local === undefined ? this.named : this.local.found;
+  }
+
+  private async findLog(limits: CallLimits): Promise<LogClient> {
+    return (await this.local?.find(limits)) ?? this.named;
   }
 
   /**
@@ -144,7 +161,8 @@ export class EventClient<Event = unknown> {
     if (signal?.aborted === true) abort();
     addAbortListener(signal, abort);
     try {
-      for await (const { index, term, data } of this.log.tail({
+      const source = this.log ?? (await this.findLog(limits));
+      for await (const { index, term, data } of source.tail({
         ...options,
         raw: true,
         signal: end.signal,
@@ -164,7 +182,7 @@ export class EventClient<Event = unknown> {
 
   /** The log, for one call. @param isShared whether its requests share one timeout, which starts now. Otherwise each one's measures silence. */
   private logWithin({ timeoutMs, signal }: CallLimits, isShared = false): EventLog {
-    const { log } = this;
+    const find = (): Promise<LogClient> => this.findLog({ timeoutMs, signal });
     const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
     const options = (): InternalCallOptions => {
       if (!isShared)
@@ -175,15 +193,17 @@ export class EventClient<Event = unknown> {
     };
     const timeout = timeoutMs && Math.ceil(timeoutMs * millisecond);
     const get = async (index: number): Promise<LogEntry> => {
-      const { term, data } = await log.get(index, options());
+      const { term, data } = await (this.log ?? (await find())).get(index, options());
       return { index, term, body: data };
     };
     return {
-      append: (body) => this.inTurn(async () => (await log.append(body, options())).outcome),
+      append: (body) =>
+        this.inTurn(async () => (await (this.log ?? (await find())).append(body, options())).outcome),
       query: (query) => {
-        const call = this.inTurn(
-          async () => await log.query<CommitPage>(query, { ...options(), program: eventsProgram }),
-        );
+        const call = this.inTurn(async () => {
+          const log = this.log ?? (await find());
+          return await log.query<CommitPage>(query, { ...options(), program: eventsProgram });
+        });
         return this.inWindow({ timeout, call }, signal);
       },
       get: (index, bytes) =>
@@ -222,8 +242,8 @@ export class EventClient<Event = unknown> {
   }
 
   /** Cancels all calls and closes all connections. */
-  close(): Promise<void> {
-    return this.log.close();
+  async close(): Promise<void> {
+    await Promise.all([this.named.close(), this.local?.close()]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,7 +1,10 @@
 // Public types. They must not depend on the types of Node.js.
 import type { CallOptions, LogClientOptions, TailOptions } from "../common/client-options.ts";
 
-/** The options of the `EventClient` constructor. Without `peers`, it uses the service `events`, and the group of that name. */
+/**
+ * The options of the `EventClient` constructor. Without `hosts` and `peers`, it uses the service `events` of this
+ * machine, or else its log, if that runs the program `events`.
+ */
 export type EventClientOptions = Omit<LogClientOptions, "sessions">;
 
 /** The options of `EventClient.append`. */

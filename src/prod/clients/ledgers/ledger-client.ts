@@ -1,4 +1,6 @@
 import type { Done } from "../../../core/base/task.ts";
+import { isAbsent } from "../../../core/io/current-metadata.ts";
+import type { LedgerPorts } from "../../../core/ledger/client/bookies.ts";
 import type { LedgerReader } from "../../../core/ledger/client/ledger-reader.ts";
 import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
 import { Ledgers } from "../../../core/ledger/client/ledgers.ts";
@@ -6,6 +8,7 @@ import { LedgerFault } from "../../../core/ledger/fault.ts";
 import { SystemClock } from "../../platform/ports/clock.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
 import { defaultLedgersRoot } from "../../platform/process/defaults.ts";
+import { promisedTask } from "../../platform/process/promised.ts";
 import { Turns } from "../../platform/process/turn.ts";
 import { checkedLimits } from "../common/call-options.ts";
 import { type CallLimits, Calls, type RunningCall } from "../common/calls.ts";
@@ -37,6 +40,8 @@ import { WriteHandle } from "./write-handle.ts";
 
 /** How long the first call waits for a metadata server. */
 const connectMsMax = 10_000;
+/** The default of Apache BookKeeper, and of a bookie's `zkLedgersRootPath`. */
+const bookKeeperRoot = "/ledgers";
 
 /**
  * The client API for ledgers on a cluster of bookies, ours or Apache BookKeeper's. A client caches its
@@ -46,7 +51,10 @@ export class LedgerClient {
   private readonly servers: string;
   private readonly turns = new Turns();
   private readonly metadata: ZookeeperMetadata;
-  private readonly ledgers: Ledgers;
+  private readonly ports: LedgerPorts;
+  /** Replaced at most once, by `findRoot`, before any call uses it. */
+  private ledgers: Ledgers;
+  private readonly hasRoot: boolean;
   private readonly context: ClientContext;
   /** Three hosts have three bookies, and must tolerate the loss of one. */
   private readonly hasNoSpare: boolean;
@@ -61,10 +69,11 @@ export class LedgerClient {
     this.hasNoSpare = options.hosts !== undefined;
     const clock = new SystemClock(this.turns);
     const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access, identityPath: ledgersRoot };
-    this.metadata = new ZookeeperMetadata(session, clock, this.turns);
+    this.metadata = new ZookeeperMetadata({ ...session, followsMembers: true }, clock, this.turns);
     const network = bookieNetwork(this.turns, access);
-    const ports = { clock, network, random: new HostRandom(), metadata: this.metadata, distrusted: warnOnce };
-    this.ledgers = new Ledgers(ports, { root: ledgersRoot });
+    this.ports = { clock, network, random: new HostRandom(), metadata: this.metadata, distrusted: warnOnce };
+    this.hasRoot = ledgersRoot !== undefined;
+    this.ledgers = new Ledgers(this.ports, { root: ledgersRoot ?? bookKeeperRoot });
     this.context = {
       turns: this.turns,
       calls: new Calls(
@@ -152,31 +161,51 @@ export class LedgerClient {
   }
 
   private connected(): Promise<void> {
-    this.connecting ??= waitForMetadata(this.metadata, this.servers, connectMsMax).catch((error: Error) => {
-      this.connecting = undefined;
-      throw faultFor(this.context, new LedgerFault("metadata-unavailable", error.message, error));
-    });
+    this.connecting ??= waitForMetadata(this.metadata, this.servers, connectMsMax)
+      .then(() => (this.hasRoot ? undefined : this.findRoot()))
+      .catch((error: Error) => {
+        this.connecting = undefined;
+        if (error instanceof LedgerFault) throw error;
+        throw faultFor(this.context, new LedgerFault("metadata-unavailable", error.message, error));
+      });
     return this.connecting;
+  }
+
+  /** Bookies that are started by hand have BookKeeper's root, and those of `serve all` and `dev` have that of the commands. */
+  private async findRoot(): Promise<void> {
+    const roots = [bookKeeperRoot, defaultLedgersRoot];
+    for (const root of roots) {
+      this.turns.enter();
+      if (await promisedTask(isAbsent(this.metadata, `${root}/available`))) continue;
+      if (this.isClosed) return;
+      this.turns.enter();
+      this.ledgers.close();
+      this.ledgers = new Ledgers(this.ports, { root });
+      return this.metadata.identifyBy(root);
+    }
+    throw new LedgerFault("bad-metadata", `there is no BookKeeper cluster at ${roots.join(" or ")}`);
   }
 }
 
 interface ClientSettings extends Pick<CallLimits, "timeoutMs"> {
   readonly zkServers: string;
-  readonly ledgersRoot: string;
+  /** Undefined if it depends on the cluster. */
+  readonly ledgersRoot: string | undefined;
   readonly zkTimeoutMs: number;
 }
 
 function checkedClient(options: LedgerClientOptions): ClientSettings {
   checkKeys(checkedObject("options", options), clientOptionNames);
   const zkServers = checkedZkServers(options);
-  const defaultRoot = options.zkServers === undefined ? defaultLedgersRoot : "/ledgers";
+  const defaultRoot = options.zkServers === undefined ? defaultLedgersRoot : bookKeeperRoot;
   const ledgersRoot = checkedText("ledgersRoot", options.ledgersRoot ?? defaultRoot);
   if (!/^(\/[^/\s]+)+$/.test(ledgersRoot))
     throw new LedgerFault("bad-arguments", `ledgersRoot is ${JSON.stringify(ledgersRoot)}; allowed: a path`);
   const timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
   return {
     zkServers,
-    ledgersRoot,
+    ledgersRoot:
+      (options.ledgersRoot ?? options.zkServers ?? options.hosts) === undefined ? undefined : ledgersRoot,
     timeoutMs,
     zkTimeoutMs: checkedTimeoutMs(options.zkTimeoutMs ?? 10_000, "zkTimeoutMs"),
   };

@@ -11,7 +11,10 @@ export interface LedgerClientOptions extends ClusterOptions {
    * `127.0.0.1:2181`.
    */
   readonly zkServers?: string;
-  /** The root znode of the cluster's ledgers. By default `/ledgers` with `zkServers`, and otherwise that of `quorumlog serve all` and `dev`. */
+  /**
+   * The root znode of the cluster's ledgers. By default `/ledgers` with `zkServers`, and that of `quorumlog serve all`
+   * and `dev` with `hosts`. With neither, the first of those two that has a cluster.
+   */
   readonly ledgersRoot?: string | undefined;
   /** The metadata session timeout. By default 10,000. */
   readonly zkTimeoutMs?: number | undefined;

@@ -79,7 +79,7 @@ export class ZookeeperMetadata implements Metadata {
   private readonly turns: Turns;
   private readonly listeners = new Set<(state: SessionState) => void>();
   private readonly watches: ZookeeperWatches;
-  private readonly identity: EnsembleIdentity | undefined;
+  private identity: EnsembleIdentity | undefined;
   /** Replaces a session that is not verified in time. */
   private unverified: Timer | undefined;
   private wrongEnsemble: Refusal | undefined;
@@ -265,9 +265,16 @@ export class ZookeeperMetadata implements Metadata {
     });
   }
 
+  /** Sets `identityPath`, for a client that had to connect to learn it. */
+  identifyBy(path: string): void {
+    this.identity = new EnsembleIdentity(path);
+    this.ping();
+  }
+
   private ping(): void {
-    this.exists(this.identity?.path ?? "/", (error, stat) => {
-      if (error === undefined) this.identity?.observe(stat);
+    const { identity } = this;
+    this.exists(identity?.path ?? "/", (error, stat) => {
+      if (error === undefined) identity?.observe(stat);
     });
   }
 

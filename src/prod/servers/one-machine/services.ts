@@ -16,6 +16,9 @@ export const logServices = ["log", "events", "jobs"] as const;
 
 export type LogServiceName = (typeof logServices)[number];
 
+/** Records the ports of a data directory of `quorumlog dev`: the stored group members and bookie ids contain them. */
+export const devPortsFile = "dev.json";
+
 const needs: { readonly [service in ServiceName]?: ServiceName } = {
   streams: "metadata",
   "broker-proxy": "brokers",
