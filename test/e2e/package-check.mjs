@@ -25,10 +25,10 @@ function isFree(port) {
   });
 }
 
-/** The 20 ports of `dev`, and the three of `start` 1000 above; below those of all other tests. */
+/** The 26 ports of `dev`, and the three of `start` 1000 above; below those of all other tests. */
 async function freeBase() {
   for (let step = process.pid; ; step++) {
-    const base = 10_000 + (step % 45) * 20;
+    const base = 10_000 + (step % 33) * 30;
     const wanted = [...Array(26).keys(), 1_000, 1_001, 1_002].map((at) => base + at);
     if ((await Promise.all(wanted.map(isFree))).every(Boolean)) return base;
   }

@@ -25,14 +25,13 @@ export const hostsOption = (): Option =>
 export function withHosts(command: Command): Command {
   return command.addOption(hostsOption()).hook("preAction", () => {
     const { hosts, group = "" } = command.opts<{ hosts?: readonly Host[]; group?: string }>();
+    if (hosts === undefined) return;
     const source = command.getOptionValueSource("hosts") ?? "default";
     const addresses = {
       peers: peersAt(hosts, group),
-      ...(hosts && {
-        metadata: metadataOn(hosts),
-        namespace: namespaceOn(hosts),
-        nameServer: nameServersOn(hosts),
-      }),
+      metadata: metadataOn(hosts),
+      namespace: namespaceOn(hosts),
+      nameServer: nameServersOn(hosts),
     };
     for (const [name, value] of Object.entries(addresses)) {
       const own = command.getOptionValueSource(name);

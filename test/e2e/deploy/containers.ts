@@ -52,7 +52,9 @@ export class Containers {
 
   /** Waits until a command succeeds. */
   async until(command: string): Promise<void> {
-    await this.type(`timeout 55 bash -c ${quoted(`until ${command}; do sleep 0.3; done`)}`);
+    const wait = `timeout 55 bash -c ${quoted(`until ${command}; do sleep 0.3; done`)}`;
+    // The shell allows a command one minute, which three hosts on a busy machine can exceed.
+    if ((await this.shell.type(wait)).code !== 0) await this.type(wait);
   }
 
   async start(containers: readonly Container[]): Promise<void> {

@@ -69,7 +69,7 @@ async function write(name) {
   const acknowledged = [];
   const times = [];
   let failure;
-  for (let n = 0; failure !== undefined || !fs.existsSync(`${file}.stop`); n++, await pause(100)) {
+  for (let n = 0; failure !== undefined || !fs.existsSync(`${file}.stop`); n++, await pause(250)) {
     try {
       acknowledged.push(await writers[name](`${file}-${n}`));
       times.push(Date.now());

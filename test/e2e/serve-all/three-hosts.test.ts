@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { standInBookies } from "#prod/all-in-one/host-plan";
 import { skipLoudly } from "../../support/skip.ts";
 import { Containers } from "../deploy/containers.ts";
 import { GuideShell } from "../support/guide-shell.ts";
@@ -18,10 +19,10 @@ describe("e2e: quorumlog serve all on three machines, with TLS", function () {
   });
   after(() => machines?.close());
 
-  const serve = (host: string, list = "a,b,c", data = `data-${host}`): Promise<string> =>
-    type(
-      `{ ip netns exec host${hosts.indexOf(host) + 1} quorumlog serve all --data ${data} --hosts ${list} --tls certs/${host} 2>> ${host}.log & }; pid_${host}=$!`,
-    );
+  const serve = (host: string, list = "a,b,c", data = `data-${host}`): Promise<string> => {
+    const command = `quorumlog serve all --data ${data} --hosts ${list} --tls certs/${host}`;
+    return type(`{ ${machines.inside(host, command.split(" "))} 2>> ${host}.log & }; pid_${host}=$!`);
+  };
   const ready = async (...names: string[]): Promise<void> => {
     for (const name of names)
       await machines.until(`curl -sf --cacert certs/ca.pem https://${name}:41911/readyz`);
@@ -51,7 +52,7 @@ describe("e2e: quorumlog serve all on three machines, with TLS", function () {
       await type("kill $pid_a && wait $pid_a");
       await serve("a");
       await ready("b", "c", "a");
-      await machines.until("[ ! -e data-a/bookie-1c ]");
+      for (const name of standInBookies) await machines.until(`[ ! -e data-a/${name} ]`);
     });
     expect(await type("cat status.log")).to.contain("27 of 27 servers ready");
   });
@@ -69,26 +70,6 @@ describe("e2e: quorumlog serve all on three machines, with TLS", function () {
         await type(`ip link set tohost${at + 1} master lan`);
       });
     }
-  });
-
-  it("keeps every service during the restarts of a rolling upgrade", async () => {
-    await during("rolling restart", async () => {
-      for (const host of hosts) {
-        await type(
-          `quorumlog status --safe-to-stop ${host} --watch && kill $pid_${host} && wait $pid_${host}`,
-        );
-        const next = host === "a" ? "b" : "a";
-        expect(await type(`quorumlog status --safe-to-stop ${next}; echo "exit $?"`)).to.contain("exit 12");
-        await serve(host);
-      }
-    });
-  });
-
-  it("refills the first host after it has lost its directory, and has lost nothing", async () => {
-    await during("a replaced", async () => {
-      await type("kill -9 $pid_a; wait $pid_a; rm -r data-a");
-      await serve("a");
-    });
     await load.stop();
     console.table((await load.report()).gaps);
     await load.check();

@@ -18,7 +18,7 @@ export interface LogClientOptions {
    * the nodes on this machine.
    */
   readonly peers?: string | undefined;
-  /** By default `default`. Without `peers`, `events` and `jobs` select the ports of those services. */
+  /** By default `default`. With `hosts`, `events` and `jobs` select the ports of those services. */
   readonly group?: string | undefined;
   /** The default timeout of calls; by default 10,000. */
   readonly timeoutMs?: number | undefined;

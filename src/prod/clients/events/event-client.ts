@@ -40,7 +40,7 @@ import type {
   ReadEventsOptions,
   TailEventsOptions,
 } from "./event-options.ts";
-import { LocalStore } from "./local-store.ts";
+import { LocalStore, localServicePeers } from "./local-store.ts";
 
 /**
  * Stores JSON events in streams, on a log that runs the program `events`. See docs/EVENTS.md. Create one client and
@@ -64,11 +64,11 @@ export class EventClient<Event = unknown> {
       checkedObject("options", options),
       optionNames.filter((name) => name !== "sessions"),
     );
-    this.named = new LogClient(
-      options.peers === undefined ? { ...options, group: options.group ?? eventsProgram } : options,
-    );
-    const hasAddress = (options.peers ?? options.hosts) !== undefined;
-    this.local = hasAddress ? undefined : new LocalStore(this.named, options);
+    const { hosts, peers, group = eventsProgram } = options;
+    const isLocal = (hosts ?? peers) === undefined;
+    const service = isLocal ? { peers: localServicePeers, group } : hosts !== undefined && { group };
+    this.named = new LogClient({ ...options, ...service });
+    this.local = isLocal ? new LocalStore(this.named, options) : undefined;
     this.timeoutMs = options.timeoutMs ?? defaultTimeoutMs;
   }
 

@@ -10,6 +10,12 @@ import { type CallLimits, Calls } from "../common/calls.ts";
 import { LogClient } from "../log/log-client.ts";
 import type { EventClientOptions } from "./event-options.ts";
 
+/** `quorumlog dev` has three nodes for each log, and `serve all` the first of them. */
+const nodes = [0, 1, 2];
+export const localServicePeers: string = nodes
+  .map((n) => `n${n}-${thisMachineOnly.name}:${portOf(thisMachineOnly, "events", n)}`)
+  .join(";");
+
 const retryMs = 100;
 const answerMsMax = 2_000;
 
@@ -104,5 +110,5 @@ async function isListening(service: "log" | "events"): Promise<boolean> {
       });
       socket.on("error", () => resolve(false));
     });
-  return (await Promise.all([0, 1, 2].map(accepts))).includes(true);
+  return (await Promise.all(nodes.map(accepts))).includes(true);
 }

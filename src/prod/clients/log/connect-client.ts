@@ -4,7 +4,7 @@ import { type ClientConfig, type ClientPeer, clientConfig } from "../../../core/
 import type { Address, Network } from "../../../core/io/network.ts";
 import { SystemClock } from "../../platform/ports/clock.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
-import { defaultGroup } from "../../platform/process/defaults.ts";
+import { defaultGroup, defaultPeers } from "../../platform/process/defaults.ts";
 import { checkedHosts, peersAt } from "../../platform/process/hosts.ts";
 import { checkedNodes } from "../../platform/process/peer-list.ts";
 import { Turns } from "../../platform/process/turn.ts";
@@ -39,7 +39,9 @@ export function connectClient(
   const hosts = checkedHosts(options, "peers");
   const config = clientConfig({
     group,
-    peers: checkedNodes(checkedText("peers", options.peers ?? peersAt(hosts, group))),
+    peers: checkedNodes(
+      checkedText("peers", hosts ? peersAt(hosts, group) : (options.peers ?? defaultPeers)),
+    ),
     name: checkedText("name", options.name ?? ""),
     cluster: checkedCluster(options.cluster ?? ""),
     ...limits,

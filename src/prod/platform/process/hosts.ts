@@ -83,16 +83,9 @@ function hostOf(text: string): Host | undefined {
   return isHost(name) && isPort ? { name, basePort } : undefined;
 }
 
-/** The Raft groups `events` and `jobs` have ports of their own. */
-export function logPortOf(group: string): "log" | "events" | "jobs" {
-  return group === "events" || group === "jobs" ? group : "log";
-}
-
-/** The option `peers` for a log. Without hosts, the three nodes of `quorumlog dev`, whose first `serve all` has too. */
-export function peersAt(hosts: readonly Host[] | undefined, group: string): string {
-  const port = logPortOf(group);
-  if (hosts === undefined)
-    return [0, 1, 2].map((n) => `n${n}-127.0.0.1:${portOf(thisMachineOnly, port, n)}`).join(";");
+/** The option `peers` for a log. The Raft groups `events` and `jobs` have ports of their own. */
+export function peersAt(hosts: readonly Host[], group: string): string {
+  const port = group === "events" || group === "jobs" ? group : "log";
   // Without brackets, `db-1:40911` would mean the node `db` on the host `1`.
   return hosts
     .map((host) => `${/[-:]/.test(host.name) ? `[${host.name}]` : host.name}:${portOf(host, port)}`)
