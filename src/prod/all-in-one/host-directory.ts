@@ -2,23 +2,18 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { DiskFault } from "../../core/io/disk.ts";
-import { identityName } from "../../core/storage/format/identity.ts";
 import { directoryFault, makeDirectories } from "../platform/ports/directory.ts";
 import { lockDirectory } from "../platform/ports/lock.ts";
 import { hostMessage, isOutOfSpace } from "../platform/process/host-error.ts";
 import { devPortsFile } from "../servers/one-machine/services.ts";
 
 /** Empty services beside that data would look like its loss. @throws LogError wrong-directory. */
-export function refuseOtherLayouts(directory: string): void {
-  for (const [file, owner] of [
-    [devPortsFile, "`quorumlog dev`"],
-    [identityName, "a single server"],
-  ] as const)
-    if (fs.existsSync(path.join(directory, file)))
-      throw new LogError(
-        "wrong-directory",
-        `${directory} holds the data of ${owner}, which \`serve all\` does not read: use another directory`,
-      );
+export function refuseDevDirectory(directory: string): void {
+  if (fs.existsSync(path.join(directory, devPortsFile)))
+    throw new LogError(
+      "wrong-directory",
+      `${directory} holds the data of \`quorumlog dev\`, which \`serve all\` does not read: use another directory`,
+    );
 }
 
 /** Creates and locks a data directory. @returns a function that releases it. @throws LogError */

@@ -20,7 +20,7 @@ import { type Embedded, embed } from "../servers/one-machine/embedded-server.ts"
 import type { LocalServer } from "../servers/one-machine/local-server.ts";
 import { provision } from "../servers/one-machine/stacks.ts";
 import type { HostConfig } from "./host-config.ts";
-import { claimDirectory, directoryError, refuseOtherLayouts } from "./host-directory.ts";
+import { claimDirectory, directoryError, refuseDevDirectory } from "./host-directory.ts";
 import { mergedMetrics } from "./host-metrics.ts";
 import {
   credentialsOf,
@@ -90,7 +90,7 @@ export class HostProcess {
    */
   async start(): Promise<void> {
     const { directory, hosts } = this.config;
-    refuseOtherLayouts(directory);
+    refuseDevDirectory(directory);
     this.closers.push(await claimDirectory(directory));
     const self = this.config.self ?? (await this.until("finding this machine", () => ownPosition(hosts)));
     this.position = self;

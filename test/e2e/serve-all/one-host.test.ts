@@ -51,12 +51,9 @@ describe("e2e: quorumlog serve all on one machine", function () {
     expect(await refusal("--data other -c all.conf")).to.match(/all.conf:1\) is decided.*exit 78/s);
   });
 
-  it("refuses the directory of `dev` or of a single server, whose data it would not serve", async () => {
+  it("refuses the directory of `dev`, whose data it would not serve", async () => {
     await type("mkdir dev && touch dev/dev.json");
-    for (const directory of ["dev", "data/log"])
-      expect(await type(`quorumlog serve all --data ${directory}; echo "exit $?"`)).to.match(
-        /holds the data of .*exit 78/s,
-      );
+    expect(await type('quorumlog serve all --data dev; echo "exit $?"')).to.match(/holds the data of.*exit 78/s);
   });
 
   it("exits when one service fails", async () => {
