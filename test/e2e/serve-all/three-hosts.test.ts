@@ -58,18 +58,19 @@ describe("e2e: quorumlog serve all on three machines, with TLS", function () {
   });
 
   it("keeps every service while each host is killed, and while each is cut off", async () => {
-    for (const [at, host] of hosts.entries()) {
+    // A leader moves only when its host fails, so each round hits the leader of every service.
+    for (const host of hosts)
       await during(`${host} killed`, async () => {
         await type(`kill -9 $pid_${host}; wait $pid_${host}; true`);
         await load.progress();
         await serve(host);
       });
+    for (const [at, host] of hosts.entries())
       await during(`${host} cut off`, async () => {
         await type(`ip link set tohost${at + 1} nomaster && sleep 1`);
         await load.progress();
         await type(`ip link set tohost${at + 1} master lan`);
       });
-    }
     await load.stop();
     console.table((await load.report()).gaps);
     await load.check();
