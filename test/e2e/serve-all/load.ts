@@ -44,7 +44,9 @@ export class Load {
     const { services, hasKeptLock } = JSON.parse(await this.machines.type(`cat ${this.name}`));
     const gaps = this.periods.map(({ title, from, to }) => {
       const longest = (times: readonly number[]): number =>
-        Math.max(...times.map((time, at) => (at > 0 && time > from && time <= to ? time - times[at - 1] : 0)));
+        Math.max(
+          ...times.map((time, at) => (at > 0 && time > from && time <= to ? time - times[at - 1] : 0)),
+        );
       return [title, Object.fromEntries(services.map(([name, { times }]) => [name, longest(times)]))];
     });
     return { gaps: Object.fromEntries(gaps), hasKeptLock };

@@ -53,7 +53,9 @@ describe("e2e: quorumlog serve all on one machine", function () {
 
   it("refuses the directory of `dev`, whose data it would not serve", async () => {
     await type("mkdir dev && touch dev/dev.json");
-    expect(await type('quorumlog serve all --data dev; echo "exit $?"')).to.match(/holds the data of.*exit 78/s);
+    expect(await type('quorumlog serve all --data dev; echo "exit $?"')).to.match(
+      /holds the data of.*exit 78/s,
+    );
   });
 
   it("exits when one service fails", async () => {
