@@ -88,10 +88,12 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
     const produce = async (): Promise<void> => {
       while (added < total && isLive()) {
         if (added - checker.ran > backlogMax) await pause(10);
-        else
-          await addBatch(queue, flows, (added += jobsPerBatch) - jobsPerBatch).catch((error: Error) =>
+        else {
+          added += jobsPerBatch;
+          await addBatch(queue, flows, added - jobsPerBatch).catch((error: Error) =>
             checker.problems.add(`an add failed: ${error.message}`),
           );
+        }
       }
     };
     progress.begin("jobs run", total);

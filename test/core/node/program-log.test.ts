@@ -270,7 +270,9 @@ describe("the slices of a result", () => {
       readMany(...call);
     };
     check();
-    expect(reads, "the second result is served from the cache").to.equal(1);
+    expect(reads, "an entry leaves the cache with its last slice").to.equal(2);
+    expect(textOf(nodes.append(request([other, 2, 1])).outcomes[0])).to.match(/c$/);
+    expect(reads, "the other entry is served from the cache").to.equal(2);
   });
 
   it("end at one that cannot be read", () => {

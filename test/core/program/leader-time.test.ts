@@ -31,7 +31,7 @@ describe("the leader's time in a Program", () => {
       fc.dictionary(fc.constantFrom("a", "now"), fc.jsonValue()).map((one) => JSON.stringify(one, null, 1)),
     );
     const debris = fc.string({ unit: fc.constantFrom(...'{}":,1 \\') });
-    fc.assert(
+    void fc.assert(
       fc.property(padding, fc.oneof(json, debris), padding, (before, text, after) => {
         const body = bytes(before + text + after);
         const original = parsed(body);

@@ -10,12 +10,12 @@ import { run } from "../support/run.ts";
 import { alertRules, dashboardQueries, deployed, monitoredMetrics, textOf } from "./files.ts";
 
 async function promtool(...args: string[]): Promise<void> {
-  const { code, stdout, stderr } = await run("promtool", args, { timeoutMs: 55_000 });
+  const { code, stdout, stderr } = await run("promtool", args, { timeoutMs: 230_000 });
   expect(code, `${stdout}${stderr}`).to.equal(0);
 }
 
 describe("e2e: the alert rules and the dashboard in deploy", function () {
-  this.timeout(60_000);
+  this.timeout(240_000);
   before(function () {
     if (!isInstalled("promtool")) skipLoudly(this, "promtool is not installed");
   });

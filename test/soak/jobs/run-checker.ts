@@ -16,7 +16,8 @@ export class RunChecker {
     if (kind === "wrong") return void this.problems.add(label);
     const known = this.byLabel.get(label);
     if (known === undefined) return this.first(id, label, start);
-    if (kind === "completed") return void (known.isCompleted = true);
+    known.isCompleted ||= kind === "completed";
+    if (kind === "completed") return;
     if (known.id !== id || start === known.start) this.problems.add(`job ${label} was added twice`);
     else if (known.isCompleted) this.problems.add(`job ${label} ran after its completion was acknowledged`);
     known.start = start;
@@ -26,7 +27,10 @@ export class RunChecker {
   private first(id: string, label: string, start: number): void {
     this.byLabel.set(label, { id, start, isCompleted: false });
     const [scheduler = "", iteration] = label.split(" ");
-    if (iteration === undefined) return void (this.ran += 1);
+    if (iteration === undefined) {
+      this.ran += 1;
+      return;
+    }
     if (this.scheduledIds.has(id)) this.problems.add(`the run ${id} was added twice`);
     this.scheduledIds.add(id);
     this.scheduledRuns += 1;

@@ -92,9 +92,28 @@ async function isBound(
  */
 export async function ensureNamespace(
   metadata: Metadata,
-  { servers, path }: NamespaceUri,
+  uri: NamespaceUri,
   ledgers: { readonly servers: string; readonly root: string },
   settings: Partial<Binding> = {},
+): Promise<boolean> {
+  try {
+    return await bindIfNew(metadata, uri, ledgers, settings);
+  } catch (error) {
+    const isConflict =
+      isMetadataFault(error, "node-exists") ||
+      isMetadataFault(error, "bad-version") ||
+      (error instanceof CommandFault && error.code === "not-empty");
+    // Another client may have bound it meanwhile.
+    if (isConflict && (await hasNamespace(metadata, uri, ledgers))) return false;
+    throw error;
+  }
+}
+
+async function bindIfNew(
+  metadata: Metadata,
+  { servers, path }: NamespaceUri,
+  ledgers: { readonly servers: string; readonly root: string },
+  settings: Partial<Binding>,
 ): Promise<boolean> {
   if (await hasNamespace(metadata, { servers, path }, ledgers)) return false;
   const binding: Binding = {

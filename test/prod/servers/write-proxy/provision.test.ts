@@ -74,6 +74,24 @@ describe("provisioning over a connection that is lost @slow", function () {
   });
   after(() => cluster.stop());
 
+  it("accepts a namespace that another client binds between any two of its calls", () =>
+    session(async (metadata) => {
+      for (let [turn, hasRival] = [0, true]; hasRival; turn++) {
+        const uri = { servers: cluster.plain, path: `/root-${roots++}` };
+        let count = 0;
+        const wrapped = calls.map((call) => [
+          call,
+          async (...args: unknown[]) => {
+            if (count++ === turn) await ensureNamespace(metadata, uri, ledgers);
+            metadata[call](...args);
+          },
+        ]);
+        await ensureNamespace({ ...Object.fromEntries(wrapped), retryWindow: metadata.retryWindow }, uri, ledgers);
+        expect(await promisedTask(findBinding(metadata, uri.path))).to.not.equal(undefined);
+        hasRival = count > turn;
+      }
+    }));
+
   it("formats a complete cluster, and reports that it did", () =>
     withEachLoss(async (faulty, path, metadata) => {
       expect(await ensureFormatted(faulty, `${path}/ledgers`)).to.equal(true);
