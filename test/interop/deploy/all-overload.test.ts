@@ -1,16 +1,17 @@
 import * as path from "node:path";
 import { expect } from "chai";
 import { skipLoudly } from "../../support/skip.ts";
-import { Containers } from "../deploy/containers.ts";
-import { GuideShell } from "../support/guide-shell.ts";
-import { Load } from "./load.ts";
+import { Containers } from "../../e2e/deploy/containers.ts";
+import { GuideShell } from "../../e2e/support/guide-shell.ts";
+import { Load } from "../../e2e/serve-all/load.ts";
 
 const basePorts = [20_000, 20_100, 20_200];
 const flood = `${process.execPath} ${path.join(import.meta.dirname, "flood.mjs")}`;
 /** The Raft group that each service writes to. */
 const groups = { log: "log", jobs: "jobs", topics: "broker", streams: undefined };
 
-describe("e2e: quorumlog serve all with one service overloaded", function () {
+// It saturates the CPU, so it would disturb the tests that run beside it in every check.
+describe("quorumlog serve all with one service overloaded @slow", function () {
   this.timeout(400_000);
   let machines: Containers;
   let load: Load;
