@@ -1,9 +1,9 @@
 import * as path from "node:path";
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
 import { Containers } from "../../e2e/deploy/containers.ts";
-import { GuideShell } from "../../e2e/support/guide-shell.ts";
 import { Load } from "../../e2e/serve-all/load.ts";
+import { GuideShell } from "../../e2e/support/guide-shell.ts";
+import { skipLoudly } from "../../support/skip.ts";
 
 const basePorts = [20_000, 20_100, 20_200];
 const flood = `${process.execPath} ${path.join(import.meta.dirname, "flood.mjs")}`;

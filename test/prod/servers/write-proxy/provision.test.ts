@@ -86,7 +86,11 @@ describe("provisioning over a connection that is lost @slow", function () {
             metadata[call](...args);
           },
         ]);
-        await ensureNamespace({ ...Object.fromEntries(wrapped), retryWindow: metadata.retryWindow }, uri, ledgers);
+        await ensureNamespace(
+          { ...Object.fromEntries(wrapped), retryWindow: metadata.retryWindow },
+          uri,
+          ledgers,
+        );
         expect(await promisedTask(findBinding(metadata, uri.path))).to.not.equal(undefined);
         hasRival = count > turn;
       }
