@@ -21,16 +21,19 @@ export function leaderOf(group: RegisteredGroup): string {
   throw new QueueFault("unavailable", leaderlessText(group));
 }
 
+/** In place of a cluster's name: the groups of every cluster that the name servers know. */
+export const allClusters: unique symbol = Symbol("allClusters");
+
 /** The requests of one call that concerns every broker group of a cluster. */
 export class ClusterCalls {
   /** Why the last attempt has failed. */
   problem: string | undefined;
   isOver: () => boolean = () => false;
   private readonly context: QueueContext;
-  private readonly cluster: string | undefined;
+  private readonly cluster: string | typeof allClusters | undefined;
 
   /** @param cluster is needed if the name servers know several. */
-  constructor(context: QueueContext, cluster: string | undefined) {
+  constructor(context: QueueContext, cluster: string | typeof allClusters | undefined) {
     this.context = context;
     this.cluster = cluster;
   }
@@ -76,6 +79,7 @@ export class ClusterCalls {
       }
     const clusters = [...new Set([...byName.values()].map((group) => group.cluster))];
     if (clusters.length === 0) throw new QueueFault("unavailable", why);
+    if (cluster === allClusters) return [...byName.values()];
     if (cluster === undefined ? clusters.length > 1 : !clusters.includes(cluster))
       throw new QueueFault("bad-arguments", `set the option cluster to one of: ${clusters.join(", ")}`);
     return [...byName.values()].filter((group) => group.cluster === (cluster ?? group.cluster));

@@ -110,7 +110,7 @@ export class DeadLetters {
   *find(id: string): Task<readonly FoundLetter[]> {
     const dead: FoundLetter[] = [];
     let latest: DeadLetterState | undefined;
-    for (const { name: brokerGroup } of yield* this.calls.routes()) {
+    for (const { name: brokerGroup } of yield* this.calls.confirmedRoutes()) {
       const query = { key: id, maxNum: "64" };
       const response = yield* this.calls.ask(brokerGroup, requests.queryMessage, query, [
         responseCodes.notFound,
@@ -240,7 +240,7 @@ export class DeadLetters {
 
   private *findRanges(): Task<Range[]> {
     const ranges: Range[] = [];
-    for (const { name: brokerGroup, queues } of yield* this.calls.routes())
+    for (const { name: brokerGroup, queues } of yield* this.calls.confirmedRoutes())
       for (let queue = 0; queue < queues; queue++) {
         const next = yield* this.progressOf({ brokerGroup, queue });
         ranges.push({

@@ -1,7 +1,8 @@
 import type { Task } from "../base/task.ts";
 import type { TopicRoute } from "../broker/client/topic-route.ts";
-import { responseCodes } from "../broker/protocol/codes.ts";
+import { requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
+import { allClusters, ClusterCalls } from "./cluster-calls.ts";
 import { closedFault, QueueFault, refusalOf, remarkOf } from "./fault.ts";
 import { type QueueContext, TopicLeaders } from "./topic-leaders.ts";
 
@@ -10,17 +11,21 @@ export class GroupCalls {
   /** Whether an attempt of the last request may have taken effect without a response. */
   mayHaveApplied = false;
   private readonly leaders: TopicLeaders;
+  private readonly cluster: ClusterCalls;
+  private readonly topic: string;
   private readonly fields: Fields;
   private isClosed = false;
 
   constructor(context: QueueContext, consumerGroup: string, topic: string) {
     this.leaders = new TopicLeaders(context, topic);
+    this.cluster = new ClusterCalls(context, allClusters);
+    this.topic = topic;
     this.fields = { consumerGroup, topic, isRepair: "true" };
   }
 
   /** What the current request is waiting for, if it is delayed. */
   get problem(): string | undefined {
-    return this.leaders.problem;
+    return this.cluster.problem ?? this.leaders.problem;
   }
 
   /** The broker groups that have the topic, including those that are down. @throws QueueFault */
@@ -28,6 +33,33 @@ export class GroupCalls {
     while (this.leaders.routes === undefined && !this.isClosed) yield* this.leaders.nextLookUp();
     if (this.isClosed) throw closedFault();
     return this.leaders.routes as readonly TopicRoute[];
+  }
+
+  /**
+   * Like `routes`, for a topic that each broker group creates on its own. The name servers learn of it only later, and
+   * never if the group goes down first, so the groups that the route omits are asked. @throws QueueFault
+   */
+  *confirmedRoutes(): Task<readonly TopicRoute[]> {
+    const { cluster, leaders, topic } = this;
+    yield* this.routes();
+    const routes = yield* cluster.repeat(
+      () => this.isClosed,
+      function* (groups) {
+        const known = leaders.routes ?? [];
+        for (const group of groups.filter(({ name }) => !known.some((route) => route.name === name))) {
+          const { code } = yield* cluster.ask(group, { code: requests.getTopicConfig, fields: { topic } });
+          if (code !== responseCodes.success) continue;
+          yield* leaders.nextLookUp();
+          throw new QueueFault(
+            "unavailable",
+            `the name servers do not know yet that ${group.name} has ${topic}`,
+          );
+        }
+        return known;
+      },
+    );
+    cluster.problem = undefined;
+    return routes;
   }
 
   /** @param accepted the codes other than success that the caller handles. @throws QueueFault */

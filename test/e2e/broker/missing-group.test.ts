@@ -83,6 +83,8 @@ describe("e2e: a broker group that is down", function () {
         queue.create("orders", soon),
         queue.counts("payers", soon),
         Array.fromAsync(queue.deadLetters("payers", soon)),
+        // The group may have stored this one's first dead letter just before it went down.
+        Array.fromAsync(queue.deadLetters("auditors", soon)),
         Array.fromAsync(queue.retries("payers", { topic: "refunds", ...soon })),
         queue.replay("payers", soon),
         queue.discard("payers", { id: "any", ...soon }),
