@@ -105,6 +105,12 @@ export class ClusterCalls {
       });
   }
 
+  /** Asks a group's leader, because a name server may not know of the topic yet. */
+  *hasTopic(group: RegisteredGroup, topic: string): Task<boolean> {
+    const { code } = yield* this.ask(group, { code: requests.getTopicConfig, fields: { topic } });
+    return code === responseCodes.success;
+  }
+
   /** Sends a request to a group's leader once. @returns a success, or that the topic does not exist. */
   *ask(group: RegisteredGroup, request: Omit<RemotingRequest, "timeout">): Task<RemotingCommand> {
     const leader = leaderOf(group);

@@ -82,11 +82,8 @@ export class TopicCreation {
     const { calls } = this;
     const { name: topic, queues } = this.topic;
     const [having, lacking]: [RegisteredGroup[], RegisteredGroup[]] = [[], []];
-    // A name server may not know of the topic yet.
-    for (const group of groups.filter(({ leader }) => leader !== undefined)) {
-      const { code } = yield* calls.ask(group, { code: requests.getTopicConfig, fields: { topic } });
-      (code === responseCodes.noTopic ? lacking : having).push(group);
-    }
+    for (const group of groups.filter(({ leader }) => leader !== undefined))
+      ((yield* calls.hasTopic(group, topic)) ? having : lacking).push(group);
     this.exists ||= !this.hasBegun && having.length > 0;
     const isPartial = !this.hasBegun && having.length > 0 && lacking.length > 0;
     if (isPartial && isPatient) return undefined;

@@ -1,6 +1,6 @@
 import type { Task } from "../base/task.ts";
 import type { TopicRoute } from "../broker/client/topic-route.ts";
-import { requests, responseCodes } from "../broker/protocol/codes.ts";
+import { responseCodes } from "../broker/protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../broker/protocol/remoting.ts";
 import { allClusters, ClusterCalls } from "./cluster-calls.ts";
 import { closedFault, QueueFault, refusalOf, remarkOf } from "./fault.ts";
@@ -47,8 +47,7 @@ export class GroupCalls {
       function* (groups) {
         const known = leaders.routes ?? [];
         for (const group of groups.filter(({ name }) => !known.some((route) => route.name === name))) {
-          const { code } = yield* cluster.ask(group, { code: requests.getTopicConfig, fields: { topic } });
-          if (code !== responseCodes.success) continue;
+          if (!(yield* cluster.hasTopic(group, topic))) continue;
           yield* leaders.nextLookUp();
           throw new QueueFault(
             "unavailable",

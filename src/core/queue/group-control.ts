@@ -1,7 +1,7 @@
 import type { Task } from "../base/task.ts";
 import type { RegisteredGroup } from "../broker/client/topic-route.ts";
 import type { GroupCount, GroupCounts } from "../broker/consume/group-counts.ts";
-import { requests, responseCodes } from "../broker/protocol/codes.ts";
+import { requests } from "../broker/protocol/codes.ts";
 import { looseJson } from "../broker/protocol/loose-json.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import { toJson } from "../broker/state/entries.ts";
@@ -111,10 +111,7 @@ export class GroupControl {
   }
 
   private *checkExists(groups: readonly RegisteredGroup[], topic: string): Task<void> {
-    for (const brokers of groups) {
-      const { code } = yield* this.calls.ask(brokers, { code: requests.getTopicConfig, fields: { topic } });
-      if (code === responseCodes.success) return;
-    }
+    for (const brokers of groups) if (yield* this.calls.hasTopic(brokers, topic)) return;
     throw new QueueFault("no-such-topic", noTopicText(topic));
   }
 }
