@@ -23,7 +23,7 @@ export interface Changes<Of = Item> {
   readonly added: readonly Of[];
 }
 
-/** What a statement or a call does. */
+/** What a statement or a call does. A store may add to its lists until the statement has ended. */
 export interface Footprint {
   /** Its text without its values. */
   readonly shape: string;
@@ -31,6 +31,8 @@ export interface Footprint {
   readonly writes: readonly string[];
   /** The tables in which it locks rows without changing them, and other locks. */
   readonly locks: readonly string[];
+  /** Set unless the lists are known to be complete. It may then also read, or read and write, any table of its store. */
+  readonly unknown?: "reads" | "writes" | undefined;
   readonly control?: "begin" | "commit" | "rollback" | undefined;
   /** Whether it waits for work, however long that takes. */
   readonly isBlocking?: boolean;
