@@ -1,4 +1,4 @@
-// Writes docs/failover.svg, the README's picture, from the report of a simulated run. Build first.
+// Writes docs/images/failover.svg, the README's picture, from the report of a simulated run. Build first.
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
@@ -29,7 +29,7 @@ const keys = legend.map(([kind, , text], at) => {
 });
 const colours = legend.map(([kind, colour]) => `.${kind}{fill:${colour}}`).join("");
 fs.writeFileSync(
-  "docs/failover.svg",
+  "docs/images/failover.svg",
   `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${y + 24}" font-family="sans-serif" font-size="13">
 <title>quorumlog ${run}</title>
 <style>text{fill:#1c2430}.lane{fill:#f0f3f6}.grid{stroke:#d5dbe3}line.tick{stroke:#c22f2f;stroke-width:1.5}${colours}</style>

@@ -9,7 +9,7 @@ export const transferFiles: readonly string[] = ["schema.sql", "bank.js", "bank.
 /** Creates the project of the PostgreSQL tutorial in a temporary directory, with the page's first `diffs` applied. */
 function createTransfersProject(diffs: number): string {
   const read = (file: string): string => fs.readFileSync(path.join(projectRoot, file), "utf8");
-  const edits = [...read("docs/TUTORIAL-POSTGRES.md").matchAll(/^```diff\n-(.*\n)([^`]*)/gm)].slice(0, diffs);
+  const edits = [...read("docs/simulate/tutorial.md").matchAll(/^```diff\n-(.*\n)([^`]*)/gm)].slice(0, diffs);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-transfers-"));
   for (const name of transferFiles) {
     let text = read(`examples/simulate/transfers/${name}`);

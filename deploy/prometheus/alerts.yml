@@ -49,7 +49,7 @@ groups:
           summary: The certificate of {{ $labels.instance }}, or its CA, expires within 30 days.
           description: >-
             Run "quorumlog certs --renew", and copy the files to the server, which reloads them. If the CA
-            expires, rotate it as SECURITY.md describes.
+            expires, rotate it as docs/operate/security.md describes.
       - alert: QuorumlogBackgroundTaskFailing
         expr: quorumlog_task_failing == 1
         for: 5m
@@ -123,7 +123,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} is {{ $labels.standing }}, so one more failure may stop its group.'
-          description: Read the reason in /readyz, and see "Disk failures" in docs/OPERATIONS.md.
+          description: Read the reason in /readyz, and see "Disk failures" in docs/operate/maintain.md.
       - alert: QuorumlogLearnerStuck
         # The observers of a metadata ensemble never vote.
         expr: |
@@ -167,7 +167,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has stopped participating after a disk failure.'
-          description: See "Disk failures" in docs/OPERATIONS.md.
+          description: See "Disk failures" in docs/operate/maintain.md.
       - alert: QuorumlogRecordsCorrupt
         expr: |
           increase(quorumlog_damaged_records_total{change="found"}[10m]) > 0
@@ -189,7 +189,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No member of {{ $labels.group }} has {{ $value }} of its retained entries.
-          description: See "Incomplete members" in docs/OPERATIONS.md.
+          description: See "Incomplete members" in docs/operate/maintain.md.
       - alert: QuorumlogDiskFull
         expr: quorumlog_intake{intake="full"} == 1
         labels: { severity: critical }
@@ -251,7 +251,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} keeps refusing clients: {{ $labels.kind }}.'
-          description: See "Refusals" in docs/METADATA.md.
+          description: See "Refusals" in docs/operate/metadata.md.
   - name: quorumlog-streams
     rules:
       - alert: QuorumlogBookieMetadataMismatch
@@ -259,7 +259,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The metadata of {{ $labels.instance }} belongs to another cluster, or was restored.
-          description: Read the reason in /readyz, and see docs/BOOKIE-RECOVERY.md. The bookie deletes nothing meanwhile.
+          description: Read the reason in /readyz, and see docs/operate/bookie-recovery.md. The bookie deletes nothing meanwhile.
       - alert: QuorumlogLedgersUnreadable
         expr: max by (job) (quorumlog_bookie_unreadable_ledgers) > 0
         for: 1m
@@ -320,7 +320,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} is too full for sends.
-          description: See "Full disks" in docs/BROKERS.md.
+          description: See "Full disks" in docs/operate/brokers.md.
       - alert: QuorumlogBrokerIndexCorrupt
         expr: increase(quorumlog_broker_index_corruptions_total[10m]) > 0
         labels: { severity: warning }
@@ -333,7 +333,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot delete expired messages.'
-          description: Its log gives the reason. See "Retention" in docs/BROKERS.md.
+          description: Its log gives the reason. See "Retention" in docs/operate/brokers.md.
       - alert: QuorumlogLargeBacklog
         expr: max by (job, consumer_group, topic) (quorumlog_broker_overdue_bytes) >= 256 * 1024 * 1024
         for: 15m

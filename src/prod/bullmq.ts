@@ -1,4 +1,4 @@
-/** The `quorumlog/bullmq` entry point: a backend for BullMQ. See docs/BULLMQ.md. */
+/** The `quorumlog/bullmq` entry point: a backend for BullMQ. See docs/develop/bullmq.md. */
 
 import { LogError } from "../core/base/errors.ts";
 import { jobsProgram } from "../core/jobs/format/limits.ts";

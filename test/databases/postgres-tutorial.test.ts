@@ -10,7 +10,7 @@ import { projectRoot } from "../support/sources.ts";
 describe("the PostgreSQL tutorial @slow", function () {
   this.timeout(300_000);
   needsPostgres();
-  const blocks = (language) => codeBlocks("docs/TUTORIAL-POSTGRES.md", language);
+  const blocks = (language) => codeBlocks("docs/simulate/tutorial.md", language);
 
   it("shows the files of the example", () => {
     const read = (name) =>

@@ -10,7 +10,7 @@ import { projectRoot } from "../support/sources.ts";
 describe("the tutorial on races @slow", function () {
   this.timeout(120_000);
   needsPostgres();
-  const blocks = (language) => codeBlocks("docs/RACES.md", language);
+  const blocks = (language) => codeBlocks("docs/simulate/races.md", language);
   const names = ["schema.sql", "shop.js", "shop.test.js"];
   const read = (name) => fs.readFileSync(path.join(projectRoot, "examples/simulate/shop", name), "utf8");
 

@@ -9,7 +9,7 @@ import { commandsOf } from "./support/documents.ts";
 import { quorumlog } from "./support/run.ts";
 import { singleServers } from "./support/servers.ts";
 
-describe("e2e: the restore of a whole cluster, as in docs/BACKUP.md", function () {
+describe("e2e: the restore of a whole cluster, as in docs/operate/backup.md", function () {
   this.timeout(300_000);
   let processes: Processes;
   let log: Awaited<ReturnType<typeof testCluster>>;
@@ -60,7 +60,7 @@ describe("e2e: the restore of a whole cluster, as in docs/BACKUP.md", function (
       "data/log0": node.data,
       "127.0.0.1:2181": zkServers,
     };
-    const procedure = commandsOf("docs/BACKUP.md")
+    const procedure = commandsOf("docs/operate/backup.md")
       .filter(({ inProse }) => !inProse)
       .slice(-5)
       .map(({ text }) =>

@@ -25,7 +25,7 @@ for (let number = 0; ; number++) {
   console.log(number);
 }`;
 
-describe("e2e: docs/BULLMQ.md", function () {
+describe("e2e: docs/develop/bullmq.md", function () {
   this.timeout(300_000);
   let processes: Processes;
 

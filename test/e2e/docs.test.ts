@@ -57,27 +57,27 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
 
 /** Documents whose examples are run by the tests that start the services they need. */
 const runElsewhere = [
-  "docs/BACKUP.md", // test/e2e/backup.test.ts, test/e2e/backup-cluster.test.ts
-  "docs/COMMANDS.md", // test/e2e/package-check.mjs
-  "docs/INSTALLATION.md", // test/e2e/package-check.mjs
-  "docs/TESTING.md", // test/e2e/package-check.mjs
-  "docs/DEPLOYMENT.md", // test/e2e/deployment-document.test.ts
-  "docs/UPGRADING.md", // test/soak/cluster-upgrade.ts
-  "docs/STREAMS.md", // test/e2e/streams.test.ts
-  "docs/LEDGERS.md", // test/e2e/streams.test.ts
-  "docs/EVENTS.md", // test/e2e/events-page.test.ts
-  "docs/BULLMQ.md", // test/e2e/package-check.mjs, test/e2e/bullmq.test.ts, test/simulate/bullmq.test.ts
-  "docs/QUEUES.md", // test/e2e/broker/queues-page.test.ts
-  "docs/LOCKS.md", // test/e2e/locks-page.test.ts
-  "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts
-  "docs/SIMULATE.md", // test/simulate/tutorial.test.ts
-  "docs/SIMULATE-CI.md", // test/simulate/tutorial.test.ts
-  "docs/SIMULATE-DATABASES.md", // the tests of each database in test/simulate
-  "docs/TUTORIAL.md", // test/simulate/tutorial.test.ts
-  "docs/TUTORIAL-POSTGRES.md", // test/databases/postgres-tutorial.test.ts
-  "docs/RACES.md", // test/databases/races-tutorial.test.ts
-  "docs/RACES-COMMAND.md", // test/simulate/races-command.test.ts
-  "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
+  "docs/operate/backup.md", // test/e2e/backup.test.ts, test/e2e/backup-cluster.test.ts
+  "docs/reference/commands.md", // test/e2e/package-check.mjs
+  "docs/start/install.md", // test/e2e/package-check.mjs
+  "docs/develop/testing.md", // test/e2e/package-check.mjs
+  "docs/operate/deploy.md", // test/e2e/deployment-document.test.ts
+  "docs/operate/upgrade.md", // test/soak/cluster-upgrade.ts
+  "docs/develop/streams.md", // test/e2e/streams.test.ts
+  "docs/develop/ledgers.md", // test/e2e/streams.test.ts
+  "docs/develop/events.md", // test/e2e/events-page.test.ts
+  "docs/develop/bullmq.md", // test/e2e/package-check.mjs, test/e2e/bullmq.test.ts, test/simulate/bullmq.test.ts
+  "docs/develop/queues.md", // test/e2e/broker/queues-page.test.ts
+  "docs/develop/locks.md", // test/e2e/locks-page.test.ts
+  "docs/operate/brokers.md", // test/e2e/broker/quick-deployment.test.ts
+  "docs/simulate/services.md", // test/simulate/tutorial.test.ts
+  "docs/simulate/ci.md", // test/simulate/tutorial.test.ts
+  "docs/simulate/databases.md", // the tests of each database in test/simulate
+  "docs/simulate/tutorial-files.md", // test/simulate/tutorial.test.ts
+  "docs/simulate/tutorial.md", // test/databases/postgres-tutorial.test.ts
+  "docs/simulate/races.md", // test/databases/races-tutorial.test.ts
+  "docs/simulate/races-command.md", // test/simulate/races-command.test.ts
+  "docs/operate/scale.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 
 const oneTurn = " --seconds 0.2 --rounds 1 --warm-up 0 --alone";

@@ -14,7 +14,7 @@ import { programsOf } from "./support/documents.ts";
 import { run } from "./support/run.ts";
 import { runProgram } from "./support/terminal.ts";
 
-describe("e2e: docs/EVENTS.md and --program", function () {
+describe("e2e: docs/develop/events.md and --program", function () {
   this.timeout(180_000);
   let processes: Processes;
 
@@ -30,7 +30,7 @@ describe("e2e: docs/EVENTS.md and --program", function () {
   }
 
   it("starts with a program of 24 lines, whose events survive a backup and a restore", async () => {
-    const [{ text }, ...others] = programsOf("docs/EVENTS.md");
+    const [{ text }, ...others] = programsOf("docs/develop/events.md");
     expect([text.split("\n").length, others]).to.deep.equal([24, []]);
     const place = ["--data", processes.path("dev"), "--base-port", `${await freePortRange(portCount)}`];
     const dev = processes.background(["quorumlog", "dev", "log", "--program", "events", "--json", ...place]);
@@ -83,13 +83,13 @@ describe("e2e: docs/EVENTS.md and --program", function () {
     expect(JSON.parse(`${stdout}`).results[0]).to.include({ events: 100, streams: 10 });
   });
 
-  it("runs the leases of docs/PROGRAMS.md, with the leader's time and waiting queries", async () => {
+  it("runs the leases of docs/develop/programs.md, with the leader's time and waiting queries", async () => {
     fs.mkdirSync(processes.path("node_modules"));
     fs.symlinkSync(projectRoot, processes.path("node_modules/quorumlog"));
     const file = processes.path("leases.mjs");
     fs.writeFileSync(
       file,
-      programsOf("docs/PROGRAMS.md").find(({ text }) => text.includes("class Leases")).text,
+      programsOf("docs/develop/programs.md").find(({ text }) => text.includes("class Leases")).text,
     );
     const { peers, node } = await oneNode("n0", file);
     await node.start();
@@ -129,13 +129,13 @@ describe("e2e: docs/EVENTS.md and --program", function () {
     expect(await Promise.all(waiting)).to.deep.equal([true, [true, false]]);
   });
 
-  it("runs the module of docs/PROGRAMS.md, and then refuses any other program", async () => {
+  it("runs the module of docs/develop/programs.md, and then refuses any other program", async () => {
     fs.mkdirSync(processes.path("node_modules"));
     fs.symlinkSync(projectRoot, processes.path("node_modules/quorumlog"));
     const file = processes.path("my account.mjs");
     fs.writeFileSync(
       file,
-      programsOf("docs/PROGRAMS.md").find(({ text }) => text.includes("export default")).text,
+      programsOf("docs/develop/programs.md").find(({ text }) => text.includes("export default")).text,
     );
     const { peers, node } = await oneNode("n0", file);
     await node.start();

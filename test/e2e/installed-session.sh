@@ -54,7 +54,7 @@ dev() (
   prints ':0 +four' quorumlog topic tail t
   prints 'Safe to stop' quorumlog status --safe-to-stop n0 --watch
   if [ -n "${RUN_MANUAL:-}" ]; then
-    (cd node_modules/quorumlog; sed -n '/^```sh$/,/^```$/{/^```/!p;}' docs/COMMANDS.md | bash -ex)
+    (cd node_modules/quorumlog; sed -n '/^```sh$/,/^```$/{/^```/!p;}' docs/reference/commands.md | bash -ex)
   fi
   trap - EXIT
   kill $pid

@@ -8,9 +8,9 @@ import { startCluster } from "#prod/testing/start-cluster";
 import { projectRoot } from "../support/sources.ts";
 import { programsOf } from "./support/documents.ts";
 
-describe("e2e: docs/LOCKS.md", function () {
+describe("e2e: docs/develop/locks.md", function () {
   this.timeout(120_000);
-  const [election, task, ...others] = programsOf("docs/LOCKS.md");
+  const [election, task, ...others] = programsOf("docs/develop/locks.md");
   let processes: Processes;
   let cluster: Awaited<ReturnType<typeof startCluster>>;
 

@@ -111,7 +111,7 @@ const server = new QuorumServer(loadConfig({ flags: ${JSON.stringify(flags)} }),
 server.start().then(() => server.stop());
 `;
   fs.writeFileSync(path.join(folder, "embedded.js"), main);
-  const manual = fs.readFileSync(path.join(root, "docs/INSTALLATION.md"), "utf8");
+  const manual = fs.readFileSync(path.join(root, "docs/start/install.md"), "utf8");
   const [, banner] = /--banner:js="(.*)"/.exec(manual);
   const alone = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-bundle-"));
   try {
@@ -215,7 +215,7 @@ function filesIn(page) {
 }
 
 /**
- * Runs the tests of docs/TESTING.md, and runner-check.mjs as two parallel files under each test runner. No runner is told
+ * Runs the tests of docs/develop/testing.md, and runner-check.mjs as two parallel files under each test runner. No runner is told
  * to exit, and Jest has the configurations of the manual.
  */
 function checkTestRunners() {
@@ -240,10 +240,10 @@ function checkTestRunners() {
     const left = fs.readdirSync(temporary).filter((name) => name.startsWith("quorumlog"));
     if (left.length > 0) throw new Error(`${what} left ${left}`);
   };
-  const shown = filesIn("docs/TESTING.md");
+  const shown = filesIn("docs/develop/testing.md");
   for (const [name, text] of Object.entries(shown)) write(name, text);
   const nodeTest = ["--test", "--test-reporter=tap"];
-  check("docs/TESTING.md", [...nodeTest, "jobs.test.mjs", "failover.test.mjs"], /^# pass 2$/m);
+  check("docs/develop/testing.md", [...nodeTest, "jobs.test.mjs", "failover.test.mjs"], /^# pass 2$/m);
 
   const body = fs.readFileSync(path.join(root, "test/e2e/support/runner-check.mjs"), "utf8");
   const twice = (name, extension, head = "") =>
@@ -264,22 +264,22 @@ function checkTestRunners() {
   check("Jest with CommonJS", [...runJest, ...twice("commonjs", "js")], /"numPassedTests":2/);
   const modules = ["--experimental-vm-modules", ...runJest, "--config={}", ...twice("modules", "mjs")];
   check("Jest with ES modules", modules, /"numPassedTests":2/);
-  write("jest.config.cjs", filesIn("docs/CLIENT.md")["jest.config.cjs"]);
+  write("jest.config.cjs", filesIn("docs/develop/log.md")["jest.config.cjs"]);
   write(
     "client.test.js",
     'import { LogClient } from "quorumlog";\ntest("loads", () => new LogClient().close());\n',
   );
-  check("Jest as in docs/CLIENT.md", [...runJest, "client.test.js"], /"numPassedTests":1/);
+  check("Jest as in docs/develop/log.md", [...runJest, "client.test.js"], /"numPassedTests":1/);
 }
 
-/** Installs what docs/BULLMQ.md names, and runs its first program and its NestJS application. */
+/** Installs what docs/develop/bullmq.md names, and runs its first program and its NestJS application. */
 async function checkBullMq() {
   const cwd = path.join(folder, "bullmq");
   fs.mkdirSync(cwd);
   fs.writeFileSync(path.join(cwd, "package.json"), '{ "type": "module" }');
-  for (const [name, text] of Object.entries(filesIn("docs/BULLMQ.md")))
+  for (const [name, text] of Object.entries(filesIn("docs/develop/bullmq.md")))
     fs.writeFileSync(path.join(cwd, name), text);
-  const page = fs.readFileSync(path.join(root, "docs/BULLMQ.md"), "utf8");
+  const page = fs.readFileSync(path.join(root, "docs/develop/bullmq.md"), "utf8");
   const tarball = fs.readdirSync(folder).find((name) => name.endsWith(".tgz"));
   const packages = [...page.matchAll(/^npm install (.*)$/gm)].flatMap(([, names]) => names.split(" "));
   const wanted = packages.map((name) => (name === "quorumlog" ? `../${tarball}` : name));

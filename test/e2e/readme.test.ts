@@ -69,13 +69,13 @@ describe("e2e: the README", function () {
     });
   }
 
-  it("shows the worker that the test of docs/QUEUES.md runs", () => {
-    expect(programsOf("README.md")[0].text).to.equal(programsOf("docs/QUEUES.md")[0].text);
+  it("shows the worker that the test of docs/develop/queues.md runs", () => {
+    expect(programsOf("README.md")[0].text).to.equal(programsOf("docs/develop/queues.md")[0].text);
   });
 
-  it("shows lines of the report that the test of docs/RACES.md reproduces", () => {
+  it("shows lines of the report that the test of docs/simulate/races.md reproduces", () => {
     const reportOf = (document: string) => codeBlocks(document, "text")[0].split("\n");
-    expect(reportOf("docs/RACES.md")).to.include.members(reportOf("README.md"));
+    expect(reportOf("docs/simulate/races.md")).to.include.members(reportOf("README.md"));
   });
 
   it("the program runs", async () => {

@@ -44,8 +44,8 @@ describe("e2e: dlog local, and streams as a library", function () {
   });
 
   for (const [manual, shown] of [
-    ["docs/STREAMS.md", "one coffee"],
-    ["docs/LEDGERS.md", "0 one\n1 two\n"],
+    ["docs/develop/streams.md", "one coffee"],
+    ["docs/develop/ledgers.md", "0 one\n1 two\n"],
   ] as const)
     it(`runs the program of ${manual}`, async () => {
       const [program] = programsOf(manual);

@@ -59,7 +59,7 @@ describe("always and sometimes", () => {
 });
 
 describe("a client's history", () => {
-  const manual = readDocumentCode(path.join(projectRoot, "docs/SIMULATE.md"));
+  const manual = readDocumentCode(path.join(projectRoot, "docs/simulate/services.md"));
   const { run, failing } = inProject({
     "increments.mjs": `export default async (sim) => { ${/^const history =.*?(?=```)/ms.exec(manual)} }`,
   });

@@ -8,7 +8,7 @@ import { codeBlocks as blocks, expectExcerpt } from "./support/manuals.ts";
 import { isFull } from "./support/scale.js";
 
 const read = (file) => fs.readFileSync(path.join(projectRoot, file), "utf8");
-const [server, test, fixedSave] = blocks("docs/TUTORIAL.md", "js");
+const [server, test, fixedSave] = blocks("docs/simulate/tutorial-files.md", "js");
 const fixed = server
   .replace("readFile,", "open, readFile,")
   .replace(/async function save.*?\n}\n/s, fixedSave);
@@ -58,7 +58,7 @@ describe("the tutorial", () => {
   it("fails with the output that it shows", () => {
     const { status, output } = run("node:test", server);
     expect(status).to.equal(1);
-    expectExcerpt(output, blocks("docs/TUTORIAL.md", "text").join(""));
+    expectExcerpt(output, blocks("docs/simulate/tutorial-files.md", "text").join(""));
   });
 
   for (const runner of Object.keys(runners))
@@ -68,7 +68,7 @@ describe("the tutorial", () => {
     });
 
   it("leads to a manual whose example and commands work", () => {
-    const [example] = blocks("docs/SIMULATE.md", "js");
+    const [example] = blocks("docs/simulate/services.md", "js");
     const options = /simulate\((\{.*\})\)\);/s.exec(example)[1];
     const files = {
       "server.js": read("test/simulate/services/list.js"),
@@ -76,7 +76,7 @@ describe("the tutorial", () => {
       "notes.sim.js": `export default ${options};`,
     };
     for (const [name, text] of Object.entries(files)) fs.writeFileSync(path.join(project, name), text);
-    const commands = ["docs/SIMULATE.md", "docs/SIMULATE-CI.md"]
+    const commands = ["docs/simulate/services.md", "docs/simulate/ci.md"]
       .flatMap((page) => blocks(page, "sh"))
       .join("")
       .replaceAll("npx quorumlog", "node_modules/quorumlog/dist/cli/quorumlog.js")

@@ -26,7 +26,7 @@ const waitMsMax = 120_000;
 
 export const soak: Soak = {
   summary:
-    "Under load, runs the commands of docs/UPGRADING.md on a cluster of the previous release: upgrade, roll back, upgrade and finalize. No acknowledged write is lost.",
+    "Under load, runs the commands of docs/operate/upgrade.md on a cluster of the previous release: upgrade, roll back, upgrade and finalize. No acknowledged write is lost.",
   usage: "[--build DIR] [--only NAME] [--dir DIR]",
   optionHelp: [
     "--build DIR        a built checkout of that release (it is built from the history)",

@@ -11,7 +11,7 @@ export interface DescribedMetric {
 
 const raft = ["Process", "Disk", "Raft group", "Raft throughput", "Raft errors and connections"];
 
-/** The sections of docs/METRICS.md that describe each server. */
+/** The sections of docs/reference/metrics.md that describe each server. */
 const sections = {
   log: raft,
   metadata: [...raft, "Metadata server"],
@@ -23,10 +23,10 @@ const sections = {
 };
 export type ServerKind = keyof typeof sections;
 
-/** The rows of docs/METRICS.md for one kind of server, sorted. */
+/** The rows of docs/reference/metrics.md for one kind of server, sorted. */
 export function metricsOfManual(server: ServerKind = "log"): DescribedMetric[] {
   const manual = fs
-    .readFileSync(path.join(projectRoot, "docs/METRICS.md"), "utf8")
+    .readFileSync(path.join(projectRoot, "docs/reference/metrics.md"), "utf8")
     .split(/^## /m)
     .filter((section) => sections[server].includes(section.slice(0, section.indexOf("\n"))))
     .join("\n");

@@ -138,9 +138,9 @@ export class Plan {
   /** The reference contains doc comments, so the sources count with their whole text. */
   private api(): Step {
     const args = ["dist/tools/check/api/main.js", "--check"];
-    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^docs\/API\.md$/.test(file));
+    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^docs\/reference\/api\.md$/.test(file));
     const inputs: Input[] = [
-      "exists:docs/API.md",
+      "exists:docs/reference/api.md",
       ...files.map((file): Input => `text:${file}`),
       ...this.shared,
     ];
@@ -155,7 +155,9 @@ export class Plan {
       "text:test/e2e/installed-session.sh",
       "text:test/e2e/support/runner-check.mjs",
       ...["bin", "conf"].flatMap((folder) => folderInputs(tree, folder)),
-      ...["CLIENT", "COMMANDS", "INSTALLATION", "TESTING"].map((name): Input => `commands:docs/${name}.md`),
+      ...["develop/log", "develop/testing", "reference/commands", "start/install"].map(
+        (name): Input => `commands:docs/${name}.md`,
+      ),
     ];
     const commands = this.documents.map((document): Input => `commands:${document}`);
     return {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { checkDepartures } from "./departures/check.ts";
 import { type Delivery, type History, type Send, unconsumed } from "./history.ts";
 
-/** @throws AssertionError if the history breaks a guarantee of docs/BROKERS.md. */
+/** @throws AssertionError if the history breaks a guarantee of docs/operate/brokers.md. */
 export function checkHistory(history: History): void {
   const { groups, sends, deliveries } = history;
   checkContents(history);

@@ -25,7 +25,7 @@ Without --config, --self-id or QUORUMLOG_SELF_ID, this starts three nodes (n0, n
 under --data (default: data). Other settings are passed to each node (--readonly starts all three read-only), except
 --peers and --http-port, which follow from --base-port, and --tls-cert and --tls-key, which apply to a single node.
 Every setting can also be given in the configuration file or as a variable (QUORUMLOG_HTTP_PORT for --http-port). A
-flag overrides a variable, and a variable overrides the file. docs/CONFIGURATION.md describes them.
+flag overrides a variable, and a variable overrides the file. docs/reference/configuration.md describes them.
 
 Exit codes: 0 stopped gracefully, also by Ctrl-C or SIGTERM, 1 every node died, 64 usage, 69 a port or directory is in use, 70
 internal error, 74 the output cannot be written, 78 bad configuration, or a data directory that is corrupt or cannot be created

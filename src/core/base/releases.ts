@@ -13,4 +13,4 @@ export const formatUnconfirmed: string = `a member runs a version before ${previ
 /** For an operator who has started a rolling upgrade from an earlier release. */
 export const upgradeAdvice: string =
   `A rolling upgrade needs a finalized cluster of version ${previousRelease.name}. ` +
-  "Go back to the old version, or stop all servers of the cluster, upgrade them and start them again. See docs/UPGRADING.md.";
+  "Go back to the old version, or stop all servers of the cluster, upgrade them and start them again. See docs/operate/upgrade.md.";

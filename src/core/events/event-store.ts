@@ -17,7 +17,7 @@ import {
 
 const snapshotHead = new TextEncoder().encode("quorumlog events 1");
 
-/** The program that serves `EventClient`, which `quorumlog serve log --program events` runs. See docs/EVENTS.md. */
+/** The program that serves `EventClient`, which `quorumlog serve log --program events` runs. See docs/develop/events.md. */
 export class EventStore implements Application {
   readonly programName: string = eventsProgram;
   readonly needsWholeLog: boolean = true;

@@ -49,7 +49,7 @@ const emptyPeriod = (): Period => ({
 /**
  * Bounds a queue by its delay. It measures the rate and latency of completions, and allows as many bytes in flight as
  * complete within the target latency. Its owner keeps the other requests where they can still be withdrawn, and its own
- * limits in bytes still apply. docs/architecture/overload.md has the transitions of its states.
+ * limits in bytes still apply. docs/internals/overload.md has the transitions of its states.
  */
 export class DelayWindow {
   /** The sum over the tickets that are neither completed nor abandoned. */

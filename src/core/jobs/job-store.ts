@@ -38,7 +38,7 @@ export interface JobsSummary {
 /** About what a record takes in a snapshot. */
 const recordBytes = 160;
 
-/** The program that serves BullMQ, which `quorumlog serve log --program jobs` runs. See docs/BULLMQ.md. */
+/** The program that serves BullMQ, which `quorumlog serve log --program jobs` runs. See docs/develop/bullmq.md. */
 export class JobStore implements Application {
   readonly programName: string = jobsProgram;
   readonly turnBytesMax: number = 256 * kibibyte;

@@ -32,7 +32,7 @@ export class RaceError extends Error {
 
 /**
  * Runs a sequential script against a service, then runs pairs of its requests concurrently, and reports each
- * outcome that no serial order gives. See docs/RACES.md.
+ * outcome that no serial order gives. See docs/simulate/races.md.
  * @throws RaceError for a race, or if nothing was tested. SimulationError if the service or the script fails by
  * itself. TypeError for an invalid option.
  */

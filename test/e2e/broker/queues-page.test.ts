@@ -8,9 +8,9 @@ import { Processes } from "#harness/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
 import { programsOf } from "../support/documents.ts";
 
-describe("e2e: docs/QUEUES.md", function () {
+describe("e2e: docs/develop/queues.md", function () {
   this.timeout(180_000);
-  const [worker, producer, validator, bulk, replay, ...others] = programsOf("docs/QUEUES.md");
+  const [worker, producer, validator, bulk, replay, ...others] = programsOf("docs/develop/queues.md");
   let processes: Processes;
   let nameServer = "";
 

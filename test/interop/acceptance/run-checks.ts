@@ -85,7 +85,7 @@ export class AcceptanceProgram {
     const fixed = Object.keys(knownFailures).filter((name) => !failed.has(name));
     if (fixed.length > 0)
       expect.fail(
-        `These checks no longer fail. Update this test and docs/COMPATIBILITY.md:\n${fixed.join("\n")}`,
+        `These checks no longer fail. Update this test and docs/reference/compatibility.md:\n${fixed.join("\n")}`,
       );
     expect(skipped, "skipped checks").to.have.members([...(expected.skipped ?? [])]);
     expect(passed, "passed checks").to.have.length(expected.passed);

@@ -1,4 +1,4 @@
-/** The procedures of docs/BACKUP.md. */
+/** The procedures of docs/operate/backup.md. */
 import * as fs from "node:fs";
 import { type Fleet, type Member, raftRoles } from "./fleet.ts";
 

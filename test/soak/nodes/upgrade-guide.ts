@@ -31,13 +31,13 @@ restart() { echo "$1 $2 $3" >&3; read -r; }
 `;
 
 function codeBlock(heading: string): string {
-  const guide = fs.readFileSync(path.join(projectRoot, "docs/UPGRADING.md"), "utf8");
+  const guide = fs.readFileSync(path.join(projectRoot, "docs/operate/upgrade.md"), "utf8");
   const block = /```bash\n([^`]+)```/.exec(guide.split(`\n### ${heading}\n`)[1] ?? "")?.[1];
-  if (block === undefined) throw new Error(`docs/UPGRADING.md has no commands under "${heading}"`);
+  if (block === undefined) throw new Error(`docs/operate/upgrade.md has no commands under "${heading}"`);
   return block;
 }
 
-/** Runs the commands of a section of docs/UPGRADING.md, unchanged. Their output goes to `guide.log`. */
+/** Runs the commands of a section of docs/operate/upgrade.md, unchanged. Their output goes to `guide.log`. */
 export async function followGuide(
   processes: Processes,
   section: Section,

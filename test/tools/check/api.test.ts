@@ -57,7 +57,7 @@ describe("the API guard", () => {
   beforeEach(() => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-api-"));
     const exports = { ".": { default: "./dist/index.js" }, "./package.json": "./package.json" };
-    const files = { "package.json": JSON.stringify({ name: "demo", exports }), "docs/API.md": "" };
+    const files = { "package.json": JSON.stringify({ name: "demo", exports }), "docs/reference/api.md": "" };
     for (const [file, text] of Object.entries({ ...sources, ...files })) write(file, text);
     expect(guardApi(root, "write")).to.deep.equal([]);
   });
@@ -69,8 +69,10 @@ describe("the API guard", () => {
 
   it("fails for a stale reference, and does not update it", () => {
     change("Default: 10.", "Default: 20.");
-    expect(guardApi(root, "check")).to.deep.equal(["docs/API.md is out of date. Run `npm run api`."]);
-    expect(read("docs/API.md")).to.include("Default: 10.");
+    expect(guardApi(root, "check")).to.deep.equal([
+      "docs/reference/api.md is out of date. Run `npm run api`.",
+    ]);
+    expect(read("docs/reference/api.md")).to.include("Default: 10.");
   });
 
   it("fails for an export without a doc comment", () => {
@@ -79,7 +81,7 @@ describe("the API guard", () => {
   });
 
   it("writes a reference with comments and supporting types, but no private members", () => {
-    const reference = read("docs/API.md");
+    const reference = read("docs/reference/api.md");
     expect(reference).to.include("### Client\n\nA client.\n\nThrows RangeError for a negative timeout.");
     expect(reference).to.include("  /** Default: 10. */\n  readonly timeoutMs?: number;");
     expect(reference.split("## Supporting types")[1]).to.include("### Entry");

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { formatReference } from "./reference.ts";
 import { readSurface, type Surface } from "./surface.ts";
 
-const referenceFile = "docs/API.md";
+const referenceFile = "docs/reference/api.md";
 
 /**
  * @param mode `write` updates the reference, and `check` reports it if it is out of date.

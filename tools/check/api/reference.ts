@@ -5,7 +5,7 @@ const introduction = `<!-- Generated from the doc comments in src. Do not edit: 
 
 # API reference
 
-This page lists every export of the package. For examples, start with [Clients](CLIENT.md), [State machines](PROGRAMS.md) or [Simulate Node.js services](SIMULATE.md).`;
+This page lists every export of the package. For examples, start with [Clients](../develop/log.md), [State machines](../develop/programs.md) or [Simulate Node.js services](../simulate/services.md).`;
 
 const supportingIntroduction = `## Supporting types
 

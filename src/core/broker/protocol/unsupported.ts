@@ -1,7 +1,7 @@
 const range = (first: number, last: number): readonly number[] =>
   Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
-/** The requests of Apache's tools that are not served. docs/COMPATIBILITY.md lists their commands. */
+/** The requests of Apache's tools that are not served. docs/reference/compatibility.md lists their commands. */
 const reasons: readonly (readonly [codes: readonly number[], reason: string])[] = [
   [
     range(50, 54),

@@ -43,7 +43,7 @@ import type {
 import { LocalStore, localServicePeers } from "./local-store.ts";
 
 /**
- * Stores JSON events in streams, on a log that runs the program `events`. See docs/EVENTS.md. Create one client and
+ * Stores JSON events in streams, on a log that runs the program `events`. See docs/develop/events.md. Create one client and
  * share it.
  */
 export class EventClient<Event = unknown> {

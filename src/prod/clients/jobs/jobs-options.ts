@@ -13,7 +13,7 @@ export interface EmbeddedJobsOptions<Module extends BullMqModule = BullMqModule>
   readonly directory: string;
   /** The address at which other processes and nodes reach the node, such as `127.0.0.1:40911`. By default it has no port. */
   readonly listen?: string | undefined;
-  /** Further keys of a log node's configuration, such as `{ httpPort: 9100 }`. See docs/CONFIGURATION.md. */
+  /** Further keys of a log node's configuration, such as `{ httpPort: 9100 }`. See docs/reference/configuration.md. */
   readonly settings?: { readonly [key: string]: string | number | boolean } | undefined;
   /** For how long a call of a `Queue` waits while the node does not respond; by default 10,000. */
   readonly timeoutMs?: number | undefined;

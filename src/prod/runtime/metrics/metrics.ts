@@ -77,7 +77,7 @@ export interface MetricsSources extends ProcessSources {
 
 /**
  * The node's metrics. Counters are plain fields updated from trace events, gauges are collected at scrape
- * time, and the library only renders them. `docs/METRICS.md` describes each one.
+ * time, and the library only renders them. `docs/reference/metrics.md` describes each one.
  */
 export class Metrics extends ProcessMetrics implements Trace {
   readonly detailed = true;

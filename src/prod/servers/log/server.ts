@@ -28,7 +28,7 @@ import { type OwnClient, ProgramCalls, withProgram } from "./program-calls.ts";
 
 /** The options of the `QuorumServer` constructor. */
 export interface QuorumServerOptions<P extends Application = Application> {
-  /** Creates the program that runs on this node's log. See docs/PROGRAMS.md. */
+  /** Creates the program that runs on this node's log. See docs/develop/programs.md. */
   readonly application?: () => P;
   /** Receives trace events, in addition to the log and the metrics. */
   readonly listener?: Trace;

@@ -4,7 +4,7 @@ import { DurationHistogram } from "#prod/runtime/metrics/counters";
 import { MetricRegistry } from "#prod/runtime/metrics/metric-registry";
 import { projectRoot } from "../../../support/sources.ts";
 
-describe("docs/METRICS.md", () => {
+describe("docs/reference/metrics.md", () => {
   it("has the rows of the metric table (after an edit, run scripts/metrics-manual.mjs)", () => {
     const checked = spawnSync(process.execPath, ["scripts/metrics-manual.mjs", "--check"], {
       cwd: projectRoot,

@@ -336,7 +336,7 @@ describe("configuration", () => {
   });
 
   it("is documented: every key once, with its default, allowed values and purpose", () => {
-    const manual = fs.readFileSync(path.join(projectRoot, "docs/CONFIGURATION.md"), "utf8");
+    const manual = fs.readFileSync(path.join(projectRoot, "docs/reference/configuration.md"), "utf8");
     const [ofNode = "", ofLimits = ""] = manual.split("## Times and limits");
     const rowsOf = (text: string): string[] =>
       (text.split("## Clients")[0] ?? "").split("\n").filter((line) => line.startsWith("| `"));

@@ -49,7 +49,7 @@ export interface Enrolment {
 type Born = Uint8Array | undefined;
 
 /**
- * What a bookie's directories show when it starts. docs/architecture/ledgers.md has the transitions.
+ * What a bookie's directories show when it starts. docs/internals/ledgers.md has the transitions.
  * - `empty`: they are new or erased, or their first rejoin was interrupted.
  * - `salvaged`: they have served before, and may have lost data since.
  * - `incomplete`: only one of the two is in use, so a volume may not be mounted.

@@ -16,7 +16,7 @@ const headBytes = 512;
 const textBytesMax = 128;
 
 /**
- * What a bookie knows about the fences that it has acknowledged. docs/architecture/ledgers.md has the transitions.
+ * What a bookie knows about the fences that it has acknowledged. docs/internals/ledgers.md has the transitions.
  * - `unchecked`: it may have had another disk, and only verified metadata can tell.
  * - `unconfirmed`: nothing shows a former disk, but other bookies may still reveal a restore. It is saved as `unchecked`.
  * - `intact`: it has a record of every fence, so it needs no metadata for a new ledger.

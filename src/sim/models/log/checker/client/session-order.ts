@@ -8,7 +8,7 @@ import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 const noSessions: readonly number[] = [];
-/** What the format allows: `sessionsMax` in docs/CONFIGURATION.md. */
+/** What the format allows: `sessionsMax` in docs/reference/configuration.md. */
 const sessionsLimitMax = 1_000_000;
 
 /**
