@@ -20,6 +20,20 @@ const unsupported = new RegExp(
 const random = /^(spop|srandmember|hrandfield)$/;
 const runsScript = /^(eval|evalsha|fcall)(_ro)?$/;
 
+/** What the library's specification of a command says about one call. */
+export interface KeyUse {
+  readonly keys: readonly Buffer[];
+  readonly isWrite: boolean;
+}
+
+/** @param script the arguments of the command that has started the script. */
+export type CommandObserver = (script: readonly Buffer[], name: string, args: readonly Buffer[]) => void;
+
+export interface CorrectedExecutor extends Executor {
+  /** Undefined if the command is unknown, or its arguments are invalid. */
+  keyUse(name: string, args: readonly Buffer[]): KeyUse | undefined;
+}
+
 const watchedKeys = new WeakMap<Session, { db: Keyspace; key: Buffer }[]>();
 
 /** EXEC fails if a key has expired since WATCH. The library notices an expiry only when it looks the key up. */
@@ -46,26 +60,39 @@ async function replyInParts(stream: ResultStream, { pushQueue }: Session): Promi
   return parts[0] as Result;
 }
 
+/** BRPOPLPUSH is a form of BLMOVE. */
+function asMove(args: readonly Buffer[]): Buffer[] {
+  return args.toSpliced(2, 0, Buffer.from("right"), Buffer.from("left"));
+}
+
 /** @param refuse called with the name of a command that is not simulated. */
 export function createExecutor(
   { core, realm }: Library,
   persistence: Persistence,
   refuse: (name: string) => void,
-): Executor {
+  onScriptCommand: CommandObserver,
+): CorrectedExecutor {
   const { RedisResult, RedisCommandError, WrongNumberOfArgumentsError } = core;
   const executor = core.createRedisCommandExecutor();
   const parse = executor.plan.bind(executor);
 
   const ownCorrections = { ...corrections, ...persistenceReports(persistence) };
+  /** The arguments of the script that is running. */
+  let script: readonly Buffer[] | undefined;
   const execute = (name: string, args: readonly Buffer[], context: Context): Result | Promise<Result> => {
     const correction = ownCorrections[name];
     const { session } = context;
     const { selectedDatabase } = session;
     const correct = (result: Result): Result => {
       // SELECT in a script lasts only until the script ends.
-      if (runsScript.test(name)) session.selectDatabase(selectedDatabase);
+      if (runsScript.test(name)) {
+        session.selectDatabase(selectedDatabase);
+        script = undefined;
+      }
       return correction === undefined ? result : RedisResult.create(correction(result.value, args, context));
     };
+    if (runsScript.test(name)) script = args;
+    else if (script !== undefined) onScriptCommand(script, name, args);
     try {
       const plan = parse(name, args);
       if (/^[hsz]?scan$/.test(name)) return RedisResult.create(scan(plan, context));
@@ -90,8 +117,7 @@ export function createExecutor(
       if (args.length !== 1) throw new WrongNumberOfArgumentsError(name);
       return createPlan(name, [], () => RedisResult.create({ kind: "bulk-string", value: args[0] ?? null }));
     }
-    if (name === "brpoplpush")
-      return executor.plan("blmove", args.toSpliced(2, 0, Buffer.from("right"), Buffer.from("left")));
+    if (name === "brpoplpush") return executor.plan("blmove", asMove(args));
     // Only an unknown name or a wrong number of arguments aborts a transaction. Other errors occur in EXEC, where
     // the remaining commands still apply, and from which a time to live counts. So a command is parsed twice.
     const definition = executor.getCommandDefinition(name);
@@ -103,5 +129,14 @@ export function createExecutor(
     const flags = definition?.flags.filter((flag) => flag !== "noscript" || !random.test(name)) ?? [];
     return createPlan(name, flags, (context) => execute(name, args, context));
   };
-  return executor;
+  const keyUse: CorrectedExecutor["keyUse"] = (name, args) => {
+    try {
+      const { keys = [], flags } = name === "brpoplpush" ? parse("blmove", asMove(args)) : parse(name, args);
+      return { keys: Array.from(keys), isWrite: !flags.includes("readonly") };
+    } catch (error) {
+      if (error instanceof RedisCommandError) return undefined;
+      throw error;
+    }
+  };
+  return Object.assign(executor, { keyUse });
 }

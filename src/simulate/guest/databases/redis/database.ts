@@ -8,7 +8,9 @@ import type { RedisData } from "../../races/stores/redis.ts";
 import type { RunState } from "../../run/run-state.ts";
 import { type Database, DatabaseSetupError } from "../database.ts";
 import { findPackage } from "../packages.ts";
+import type { CommandObserver } from "./commands.ts";
 import { type Library, loadLibrary } from "./library.ts";
+import type { Mutation } from "./library-types.ts";
 import { Listener } from "./listener.ts";
 import { isSnapshotDue } from "./persistence.ts";
 import { errorText, plainReply, wordText } from "./replies.ts";
@@ -49,6 +51,7 @@ class RedisDatabase implements Database {
   #listener: Listener | undefined;
   #volume: object | undefined;
   #onChange: Parameters<RedisData["onChange"]>[0] | undefined;
+  #onScriptCommand: CommandObserver | undefined;
   /** What queries have chosen with SELECT. */
   #queriedDatabase = 0;
   /** What a crash would leave, if that is not everything. */
@@ -72,6 +75,10 @@ class RedisDatabase implements Database {
       nowMs: this.#library.nowMs,
       onChange: (listener) => {
         this.#onChange = listener;
+      },
+      keyUse: (name, args) => this.#server.executor.keyUse(name, args),
+      onScriptCommand: (observer) => {
+        this.#onScriptCommand = observer;
       },
     };
   }
@@ -166,7 +173,7 @@ class RedisDatabase implements Database {
   }
 
   #createServer(data: SavedData | undefined): RedisServer {
-    return new RedisServer(this.#library, this.#settings, data, (database, event) => {
+    const onChange = (database: number, event: Mutation): void => {
       this.#onChange?.(database, event);
       const { type, key } = event;
       // The library evicts a key for no other reason.
@@ -176,6 +183,9 @@ class RedisDatabase implements Database {
         isRoutine: true,
         expired,
       });
-    });
+    };
+    return new RedisServer(this.#library, this.#settings, data, onChange, (...command) =>
+      this.#onScriptCommand?.(...command),
+    );
   }
 }

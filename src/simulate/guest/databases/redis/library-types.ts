@@ -100,6 +100,7 @@ export interface Plan {
   readonly definition: Definition;
   readonly flags: readonly string[];
   readonly args?: unknown;
+  readonly keys?: readonly Buffer[];
 }
 
 export interface Executor {

@@ -1,18 +1,9 @@
 /** One start of a Redis server, without I/O. It orders the commands of its clients as Redis does. */
-import { createExecutor } from "./commands.ts";
+import { type CommandObserver, type CorrectedExecutor, createExecutor } from "./commands.ts";
 import { groupReads } from "./corrections.ts";
 import type { RedisSettings } from "./database.ts";
 import type { Library } from "./library.ts";
-import type {
-  Command,
-  Entry,
-  Executor,
-  Keyspace,
-  Mutation,
-  Result,
-  Session,
-  State,
-} from "./library-types.ts";
+import type { Command, Entry, Keyspace, Mutation, Result, Session, State } from "./library-types.ts";
 
 export interface SavedData {
   readonly databases: readonly (readonly Entry[])[];
@@ -50,9 +41,9 @@ const databaseCount = 16;
 export class RedisServer {
   /** Counts the changes of keys. */
   changes = 0;
+  readonly executor: CorrectedExecutor;
   readonly #library: Library;
   readonly #state: State;
-  readonly #executor: Executor;
   readonly #clients = new Set<Client>();
   /** In the order in which they blocked. */
   readonly #blocked = new Map<Client, Wait>();
@@ -64,6 +55,7 @@ export class RedisServer {
     { password, persistence }: RedisSettings,
     saved: SavedData | undefined,
     onChange: (database: number, event: Mutation) => void,
+    onScriptCommand: CommandObserver,
   ) {
     const state = new library.core.RedisServerState({
       databaseCount,
@@ -81,9 +73,10 @@ export class RedisServer {
     for (const functions of saved?.functions ?? []) state.functionRegistry.load(functions);
     this.#library = library;
     this.#state = state;
-    this.#executor = createExecutor(library, persistence, (name) => {
+    const refuse = (name: string): void => {
       this.#refused ??= name;
-    });
+    };
+    this.executor = createExecutor(library, persistence, refuse, onScriptCommand);
   }
 
   get keyspaces(): readonly Keyspace[] {
@@ -110,7 +103,7 @@ export class RedisServer {
       });
     const session = new core.ClientSession({
       server: this.#state,
-      executor: this.#executor,
+      executor: this.executor,
       clientAddress: peer.address,
       park,
       // Only one command runs at a time anyway.

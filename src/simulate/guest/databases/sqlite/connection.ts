@@ -24,6 +24,24 @@ export interface ConnectionOptions {
   record?(sql: string, parameters: readonly SqlValue[]): (outcome: StatementOutcome) => void;
 }
 
+/** What the authorizer is asked about. Source: https://sqlite.org/c3ref/set_authorizer.html */
+export interface Action {
+  readonly code: number;
+  readonly subject: string | null;
+  readonly detail: string | null;
+  readonly schema: string | null;
+  /** The innermost trigger or view that causes it. */
+  readonly cause: string | null;
+}
+
+/** Observes the statements of a connection. It has no effect on them. */
+export interface Tracer {
+  /** Called again if SQLite compiles more for the statement while it runs. */
+  compiled(statement: Statement, actions: readonly Action[]): void;
+  /** Called just before an execution is recorded. */
+  starts(statement: Statement): void;
+}
+
 const deserializeFlags = { freeOnClose: 1, resizable: 2, readOnly: 4 } as const;
 
 export class Connection implements FileOwner {
@@ -39,7 +57,13 @@ export class Connection implements FileOwner {
   callbackDepth = 0;
   blocker: FileOwner | undefined;
   inspected: OpenFile | undefined;
+  tracer: Tracer | undefined;
   readonly #vfs: Vfs;
+  /** The program's authorizer. */
+  #authorize: ((action: Action) => number) | undefined;
+  #authorizerCallback: Pointer | undefined;
+  /** Those of the innermost call that is traced. */
+  #actions: Action[] | undefined;
   #thrown: { readonly error: unknown } | undefined;
 
   constructor(vfs: Vfs, options: ConnectionOptions) {
@@ -73,6 +97,38 @@ export class Connection implements FileOwner {
   /** Makes a call that may open a database file. */
   enter<Result>(call: () => Result): Result {
     return this.#vfs.onBehalfOf(this, call);
+  }
+
+  trace(tracer: Tracer): void {
+    this.tracer = tracer;
+    this.setAuthorizer(this.#authorize);
+  }
+
+  /** SQLite has one authorizer for each connection, which the program shares with the tracer. */
+  setAuthorizer(authorize: ((action: Action) => number) | undefined): void {
+    const { engine } = this;
+    this.#authorize = authorize;
+    this.#authorizerCallback ??= engine.callback("i(iiiiii)", (_, code = 0, ...names) => {
+      const [subject = null, detail = null, schema = null, cause = null] = names.map((name) =>
+        engine.textOrNull(name),
+      );
+      const action: Action = { code, subject, detail, schema, cause };
+      this.#actions?.push(action);
+      return this.#authorize?.(action) ?? codes.ok;
+    });
+    const isNeeded = authorize !== undefined || this.tracer !== undefined;
+    engine.api.set_authorizer(this.pointer, isNeeded ? this.#authorizerCallback : 0, 0);
+  }
+
+  /** Makes a call that may compile SQL. @returns also what the authorizer was asked, if there is a tracer. */
+  enterTraced<Result>(call: () => Result): [Result, readonly Action[]] {
+    const [outer, actions]: [Action[] | undefined, Action[]] = [this.#actions, []];
+    this.#actions = this.tracer && actions;
+    try {
+      return [this.enter(call), actions];
+    } finally {
+      this.#actions = outer;
+    }
   }
 
   configure(name: keyof typeof switches, isOn: boolean): void {
@@ -191,11 +247,13 @@ export class Connection implements FileOwner {
   #compile(start: Pointer): { statement: Statement | undefined; end: Pointer } {
     const { engine } = this;
     this.inspected = undefined;
-    const [code, pointer, end] = engine.withOutputs((compiled, tail) =>
-      this.enter(() => engine.api.prepare_v2(this.pointer, start, -1, compiled, tail)),
+    const [[code, pointer, end], actions] = this.enterTraced(() =>
+      engine.withOutputs((compiled, tail) => engine.api.prepare_v2(this.pointer, start, -1, compiled, tail)),
     );
     if (code !== codes.ok) this.options.record?.(engine.text(start), [])(this.describeFailure());
     this.check(code);
-    return { statement: pointer === 0 ? undefined : new Statement(this, pointer, this.inspected), end };
+    const statement = pointer === 0 ? undefined : new Statement(this, pointer, this.inspected);
+    if (statement !== undefined) this.tracer?.compiled(statement, actions);
+    return { statement, end };
   }
 }

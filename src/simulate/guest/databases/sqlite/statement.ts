@@ -94,6 +94,7 @@ export class Statement {
   step(resetsOnError = true): boolean {
     const { connection, pointer } = this;
     const { api } = this.#engine;
+    if (this.#execution === undefined) connection.tracer?.starts(this);
     this.#execution ??= {
       finish: connection.options.record?.(this.sql, this.#parameters),
       changesBefore: api.total_changes(connection.pointer),
@@ -101,7 +102,8 @@ export class Statement {
       rowCount: 0,
     };
     const execution = this.#execution;
-    const code = connection.enter(() => api.step(pointer));
+    const [code, actions] = connection.enterTraced(() => api.step(pointer));
+    if (actions.length > 0) connection.tracer?.compiled(this, actions);
     if (code !== codes.row && code !== codes.done && !resetsOnError) {
       execution.finish?.(connection.describeFailure());
       throw connection.takeError();

@@ -2,7 +2,8 @@
 
 import type { QueryResult } from "../../protocol.ts";
 import { resultOf, type Task } from "../task.ts";
-import { SqlFootprints } from "./sql-footprint.ts";
+import { type Catalog, catalogQueries, userRelations } from "./postgres-catalog.ts";
+import { PostgresFootprints } from "./postgres-footprints.ts";
 import { type Changes, type Footprint, type Item, type Store, StoreError } from "./store.ts";
 
 export type Ask = (
@@ -27,8 +28,6 @@ interface JournalEntry {
 /** The text of a row must not depend on the session that writes or reads it. */
 const fixedSettings = `set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres'
   set bytea_output = 'hex' set extra_float_digits = 1 set search_path = pg_catalog, public`;
-const userRelations = `pg_class c join pg_namespace n on n.oid = c.relnamespace
-  where n.nspname !~ '^(pg_|information_schema$|quorumlog_races$)'`;
 /** Far beyond the numbers that a script uses. */
 const sequenceGap = 1_000_000;
 
@@ -94,17 +93,6 @@ const install = `create schema quorumlog_races;
     end loop;
   end $$`;
 
-/** A partitioned table stands for its partitions, and a view for the tables that it reads. */
-const listTables = `with recursive parts (whole, part) as (
-    select ev_class, refobjid from pg_rewrite r join pg_depend on objid = r.oid and classid = 'pg_rewrite'::regclass
-      where refclassid = 'pg_class'::regclass and ev_class >= 16384
-    union select inhparent, inhrelid from pg_inherits
-  ), closure (name, relation) as (
-    select lower(c.relname), c.oid from ${userRelations} and c.relkind in ('r', 'p', 'v')
-    union select name, part from closure join parts on whole = relation
-  ) select name::text, array_agg(relation::regclass::text order by relation) as tables
-    from closure join pg_class on oid = relation and relkind = 'r' group by name`;
-
 const listLayouts = `select c.oid::regclass::text as name, (select string_agg(attnum || ' ' || atttypid, ',' order by attnum)
     from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as layout
   from ${userRelations} and c.relkind = 'r'`;
@@ -116,7 +104,8 @@ export class PostgresStore implements Store<StoredRow> {
   private readonly ask: Ask;
   /** Distinguishes its tables from those of other databases. */
   private readonly prefix: string;
-  private footprints: SqlFootprints | undefined;
+  /** Undefined until the first `watch`. */
+  private footprints: PostgresFootprints | undefined;
 
   constructor(target: string, prefix: string, ask: Ask) {
     this.target = target;
@@ -133,10 +122,12 @@ export class PostgresStore implements Store<StoredRow> {
   *watch(): Task {
     if (this.footprints === undefined) yield* select(this.ask, install);
     yield* select(this.ask, "select quorumlog_races.watch()");
-    const names = yield* select<{ name: string; tables: string[] }>(this.ask, listTables);
-    this.footprints = new SqlFootprints(
-      new Map(names.map(({ name, tables }) => [name, tables.map((table) => this.nameOf(table))])),
-    );
+    const catalog: Catalog = {
+      relations: yield* select(this.ask, catalogQueries.relations),
+      reactions: yield* select(this.ask, catalogQueries.reactions),
+      routines: yield* select(this.ask, catalogQueries.routines),
+    };
+    this.footprints = new PostgresFootprints(catalog, (table) => this.nameOf(table));
     for (const { name, layout } of yield* select<{ name: string; layout: string }>(this.ask, listLayouts))
       this.layouts.set(this.nameOf(name), layout);
   }
@@ -171,7 +162,7 @@ export class PostgresStore implements Store<StoredRow> {
   }
 
   footprint(text: string): Footprint {
-    return (this.footprints ?? new SqlFootprints()).of(text);
+    return this.footprints?.of(text) ?? { shape: text, reads: [], writes: [], locks: [], unknown: "writes" };
   }
 
   *generateIdsFor(phase: "recording" | "replaying"): Task {

@@ -4,10 +4,11 @@ import { deserialize, serialize } from "node:v8";
 import type { Entry, Keyspace, Mutation } from "../../databases/redis/library-types.ts";
 import { keyPattern } from "../names.ts";
 import type { Task } from "../task.ts";
+import { type RedisCommands, RedisFootprints } from "./redis-footprints.ts";
 import type { Changes, Footprint, Item, Row, Store } from "./store.ts";
 
 /** Direct access to a server's data. */
-export interface RedisData {
+export interface RedisData extends RedisCommands {
   readonly keyspaces: readonly Keyspace[];
   nowMs(): number;
   onChange(listener: (database: number, event: Mutation) => void): void;
@@ -32,21 +33,11 @@ type Value =
   | { type: "zset"; members: Map<string, { member: Bytes; score: number }> }
   | { type: "stream"; entries: { fields: Bytes[] }[] };
 
-const reading =
-  /^(M?GET|GETRANGE|GETBIT|STRLEN|EXISTS|TYPE|P?TTL|WATCH|H(M?GET|GETALL|EXISTS|KEYS|VALS|LEN|SCAN)|L(INDEX|LEN|RANGE|POS)|S(M?ISMEMBER|MEMBERS|CARD|SCAN|INTER|UNION|DIFF|RANDMEMBER)|Z((REV)?(RANGE\w*|RANK)|M?SCORE|CARD|COUNT|SCAN)|X(LEN|(REV)?RANGE|PENDING)|PFCOUNT|BITCOUNT|\w+_RO)$/;
-const keyless =
-  /^(AUTH|CLIENT|CONFIG|DBSIZE|ECHO|FUNCTION|HELLO|INFO|KEYS|PING|QUIT|SCAN|SCRIPT|SELECT|TIME|UNWATCH|\w*SUBSCRIBE|XREAD\w*|XINFO|XGROUP)$/;
-const blocking = /^(B[LRZ]\w*(POP|MOVE)\w*|XREAD\w*)$/;
-const controls: Readonly<Record<string, Footprint["control"]>> = {
-  MULTI: "begin",
-  EXEC: "commit",
-  DISCARD: "rollback",
-};
-
 export class RedisStore implements Store<StoredKey> {
   readonly kind = "redis";
   readonly target: string;
   private readonly data: RedisData;
+  private readonly footprints: RedisFootprints;
   /** The keys as `takeChanges` has reported them. Expiry is not a change, so an expired key stays. */
   private readonly known = new Map<Slot, StoredKey>();
   private readonly changed = new Set<Slot>();
@@ -57,6 +48,7 @@ export class RedisStore implements Store<StoredKey> {
   constructor(target: string, data: RedisData) {
     this.target = target;
     this.data = data;
+    this.footprints = new RedisFootprints(data, (key) => this.tableOf(key));
   }
 
   *watch(): Task {
@@ -118,17 +110,7 @@ export class RedisStore implements Store<StoredKey> {
   }
 
   footprint(text: string, values: readonly unknown[]): Footprint {
-    const command = text.replace(/ .*/s, "");
-    const tables = [...new Set(keysOf(command, values).map((key) => this.tableOf(key)))];
-    const isReading = reading.test(command);
-    return {
-      shape: [command.replace(/^EVALSHA/, "EVAL"), ...tables].join(" "),
-      reads: isReading ? tables : [],
-      writes: isReading ? [] : tables,
-      locks: [],
-      control: controls[command],
-      isBlocking: blocking.test(command),
-    };
+    return this.footprints.of(text.replace(/ .*/s, ""), values as readonly Buffer[]);
   }
 
   private tableOf(key: unknown): string {
@@ -163,14 +145,6 @@ export class RedisStore implements Store<StoredKey> {
     this.known.set(slot, stored);
     return stored;
   }
-}
-
-function keysOf(command: string, values: readonly unknown[]): readonly unknown[] {
-  if (keyless.test(command)) return [];
-  if (/^(EVAL|FCALL)/.test(command)) return values.slice(2, 2 + Number(String(values[1])));
-  if (/^(DEL|UNLINK|EXISTS|MGET|WATCH|RENAME\w*|RPOPLPUSH)$/.test(command)) return values;
-  if (command.startsWith("MSET")) return values.filter((_, i) => i % 2 === 0);
-  return values.slice(0, /^(B?LMOVE|SMOVE|COPY)$/.test(command) ? 2 : 1);
 }
 
 /** The order of a list or a stream is left out: concurrent requests may append in any order. */

@@ -1,12 +1,12 @@
 /** A SQLite database of a host. Its update hook names the rows that may have changed, and a copy shows how. */
 // biome-ignore-all lint/correctness/useYield: This store answers without waiting.
-import { quoteName, tokenize, unquoteName } from "../../databases/postgres/sql/tokens.ts";
+import { quoteName } from "../../databases/postgres/sql/tokens.ts";
 import type { SqlValue, switches } from "../../databases/sqlite/c-api.ts";
 import type { Connection } from "../../databases/sqlite/connection.ts";
 import type { Guest } from "../../guest.ts";
 import type { Task } from "../task.ts";
-import { SqlFootprints } from "./sql-footprint.ts";
 import type { SqliteAccess } from "./sqlite-access.ts";
+import { joinsImplicitly, SqliteFootprints } from "./sqlite-footprints.ts";
 import type { Changes, Footprint, Item, Row, Store } from "./store.ts";
 
 interface Table {
@@ -40,7 +40,12 @@ export class SqliteStore implements Store<StoredRow> {
   private readonly tables = new Map<string, Table>();
   /** By table, the rowids that a statement has written since `takeChanges`, even if it was rolled back. */
   private readonly touched = new Map<string, Set<number>>();
-  private footprints = new SqlFootprints();
+  /** By its name in lowercase, the declared name of each table, or null for a view. */
+  private readonly names = new Map<string, string | null>();
+  private readonly footprints = new SqliteFootprints((name) => {
+    const declared = this.names.get(name.toLowerCase());
+    return declared === null ? undefined : this.prefix + (declared ?? name);
+  });
   private readonly access: SqliteAccess;
 
   constructor(target: string, prefix: string, access: SqliteAccess) {
@@ -53,6 +58,7 @@ export class SqliteStore implements Store<StoredRow> {
   /** Called for each connection that the service opens. */
   connected(guest: Guest, connection: Connection): void {
     this.access.connected(guest, connection);
+    connection.trace(this.footprints);
     const { engine, pointer } = connection;
     const onUpdate = engine.callback("v(iiiij)", (_, _operation, _schema, table, id) => {
       const name = engine.text(table);
@@ -65,10 +71,9 @@ export class SqliteStore implements Store<StoredRow> {
   *watch(): Task {
     this.access.use((connection) => {
       const listed = select(connection, "select name, type, wr from pragma_table_list where schema = 'main'");
-      const names = new Map<string, string[]>();
       for (const [name, type, hasNoRowid] of listed as [string, string, bigint][]) {
+        this.names.set(name.toLowerCase(), type === "view" ? null : name);
         if (type === "view" || type === "virtual" || name === "sqlite_schema") continue;
-        names.set(name.toLowerCase(), [this.prefix + name]);
         const table = describeTable(connection, name, type === "shadow", hasNoRowid === 1n);
         const layout = JSON.stringify(table.columns);
         if (this.layouts.get(this.prefix + name) === layout) continue;
@@ -76,14 +81,8 @@ export class SqliteStore implements Store<StoredRow> {
         for (const [key, literals] of readRows(connection, table, "true")) table.known.set(key, literals);
         this.tables.set(name, table);
       }
-      for (const [view, sql] of select(
-        connection,
-        "select name, sql from sqlite_schema where type = 'view'",
-      )) {
-        const words = Array.from(tokenize(String(sql)), ({ text }) => unquoteName(text).toLowerCase());
-        names.set(String(view).toLowerCase(), [...new Set(words.flatMap((word) => names.get(word) ?? []))]);
-      }
-      this.footprints = new SqlFootprints(names);
+      for (const [name, sql] of select(connection, "select name, sql from sqlite_schema"))
+        if (joinsImplicitly(String(sql))) this.footprints.implicitJoins.add(String(name).toLowerCase());
     });
   }
 

@@ -1,6 +1,6 @@
 import { Backup } from "../backup.ts";
 import { openFlags } from "../c-api.ts";
-import type { Connection } from "../connection.ts";
+import type { Action, Connection } from "../connection.ts";
 import { type Declaration, defineAggregate, defineFunction } from "../functions.ts";
 import { connect, simulator } from "../in-process.ts";
 import { Statement } from "../statement.ts";
@@ -200,24 +200,22 @@ export class DatabaseSync {
 
   setAuthorizer(authorize: unknown): void {
     const connection = requireOpen(this);
-    const { engine, pointer } = connection;
-    if (authorize === null) return void engine.api.set_authorizer(pointer, 0, 0);
+    if (authorize === null) return connection.setAuthorizer(undefined);
     if (typeof authorize !== "function")
       throw invalidType('The "callback" argument must be a function or null.');
-    const decide = (action: number, names: number[]): number => {
-      const decision = authorize(action, ...names.map((name) => engine.textOrNull(name)));
+    const decide = ({ code, subject, detail, schema, cause }: Action): number => {
+      const decision = authorize(code, subject, detail, schema, cause);
       if (!Number.isInteger(decision))
         throw new TypeError("Authorizer callback must return an integer authorization code");
       if (Object.values(authorizations).includes(decision)) return decision;
       throw new RangeError("Authorizer callback returned a invalid authorization code");
     };
-    const callback = engine.callback("i(iiiiii)", (_, action, ...names) =>
+    connection.setAuthorizer((action) =>
       connection.callProgram(
-        () => decide(action, names),
+        () => decide(action),
         () => authorizations.deny,
       ),
     );
-    engine.api.set_authorizer(pointer, callback, 0);
   }
 }
 
