@@ -472,6 +472,7 @@ export class Broker {
       case requests.sendMessage:
       case requests.sendMessageV2:
       case requests.sendBatch:
+      case requests.sendKeyedBatch:
         return this.sends.send(connection, request, reply);
       case requests.sendReply:
       case requests.sendReplyV2:

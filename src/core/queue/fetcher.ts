@@ -2,7 +2,7 @@ import { runSteps, type Task, wait } from "../base/task.ts";
 import { kibibyte, type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { AbandonRequest } from "../broker/client/remoting-links.ts";
 import type { TopicRoute } from "../broker/client/topic-route.ts";
-import { popMessagesMax } from "../broker/consume/pop-sizes.ts";
+import { plainPopMessagesMax } from "../broker/consume/pop-sizes.ts";
 import { requests, responseCodes } from "../broker/protocol/codes.ts";
 import type { Failure } from "../broker/protocol/failure.ts";
 import { decodeMessages, type StoredMessage } from "../broker/protocol/message.ts";
@@ -73,6 +73,8 @@ export class Fetcher {
   private readonly pops = new Set<Pop>();
   /** The broker groups whose last pop returned all that it had asked for. */
   private readonly backlogged = new Set<string>();
+  /** By broker group, the most jobs per pop, as of its last delivery. A pop that asked for more would never be full. */
+  private readonly countsMax = new Map<string, number>();
   /** Follows what the link carries in a small part of a lease, because a job's lease runs while it is in transit. */
   private bytesMax: number;
   /** The groups to which jobs were handed back, oldest first. Otherwise the quickest group would starve them. */
@@ -110,8 +112,9 @@ export class Fetcher {
       const waiting = [...this.pops].filter((pop) => pop.route.name === route.name);
       const popsMax = this.backlogged.has(route.name) ? popsPerGroupMax : 1;
       let left = waiting.reduce((rest, { count }) => rest - count, share);
-      for (let pops = waiting.length; pops < popsMax && left > 0; pops++, left -= popMessagesMax)
-        this.pop(route, Math.min(left, popMessagesMax));
+      const countMax = this.countsMax.get(route.name) ?? plainPopMessagesMax;
+      for (let pops = waiting.length; pops < popsMax && left > 0; pops++, left -= countMax)
+        this.pop(route, Math.min(left, countMax));
     }
   }
 
@@ -205,6 +208,8 @@ export class Fetcher {
       this.pops.delete(pop);
       pop.withdrawal?.cancel();
       const deliveries = response === undefined ? [] : this.deliveriesIn(route, response);
+      if (deliveries.length > 0)
+        this.countsMax.set(route.name, Number(response?.fields["countMax"]) || plainPopMessagesMax);
       const isSlow = this.measure(response?.body.length ?? 0, clock.monotonic() - sentAt);
       if (deliveries.length === count && !isSlow) this.backlogged.add(route.name);
       else this.backlogged.delete(route.name);

@@ -1,8 +1,10 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
+import { popMessagesMax } from "#core/broker/consume/pop-sizes";
 import { Deliveries } from "#core/broker/state/deliveries";
 import type { Delivery } from "#core/broker/state/open-deliveries";
 import { skipped, windowOf } from "#core/broker/state/takes";
+import { outcomeBytesMax } from "#core/commitlog/limits";
 import "../../support/seeds.ts";
 
 const place = { group: "g", topic: "t" };
@@ -72,6 +74,62 @@ describe("deliveries of messages", () => {
       ),
       { numRuns: 300 },
     );
+  });
+
+  it("acknowledge a list of receipts as they would each in turn, like the previous release", async () => {
+    const receipt = fc.record({
+      queue: fc.nat({ max: 1 }),
+      offset: fc.nat({ max: 79 }),
+      count: fc.nat({ max: 70 }),
+    });
+    const keys = fc.array(fc.constantFrom(0, 0, 0, 1, 2, 3), { minLength: 80, maxLength: 80 });
+    await fc.assert(
+      fc.property(
+        fc.constantFrom(1, 4, 5),
+        keys,
+        fc.array(receipt, { maxLength: 5 }),
+        fc.nat(),
+        (format, orders, runs, stale) => {
+          const marks = orders.flatMap((order) => [1, order]);
+          const take = (deliveries: Deliveries, now: number) =>
+            deliveries.take(
+              { ...place, countMax: 128, now, invisibleMs: 100 },
+              [windowFor(marks, 0), windowFor([80, 0], 1)],
+              () => 0,
+            );
+          const receipts = runs
+            .flatMap(({ queue, offset, count }) =>
+              Array.from({ length: count }, (_, n) => [queue, offset + n]),
+            )
+            .map(([queue, offset], at) => ({
+              ...place,
+              queue,
+              offset,
+              attempt: (at + stale) % 23 === 0 ? 0 : 1,
+            }));
+          const [together, inTurn] = [false, true].map((isInTurn) => {
+            const deliveries = new Deliveries();
+            if (format !== 1) deliveries.upgrade(format);
+            take(deliveries, 0);
+            const counted = isInTurn
+              ? receipts.map((one) => Number(deliveries.acknowledge(one)))
+              : [...deliveries.acknowledgeAll(receipts)];
+            const open = [...deliveries.of("g", "t").open.values()];
+            const saved = deliveries.save();
+            return { counted, open, saved, next: take(deliveries, 1_000) };
+          });
+          expect(JSON.stringify(together)).to.equal(JSON.stringify(inTurn));
+        },
+      ),
+      { numRuns: 60 },
+    );
+  });
+
+  it("report the largest take in an outcome that the log keeps", () => {
+    const largest = Number.MAX_SAFE_INTEGER;
+    const delivery = { queue: 65_535, offset: largest, attempt: largest, until: largest, order: 2 ** 32 };
+    const taken = Array.from({ length: popMessagesMax }, () => ({ ...delivery, origin: "t".repeat(255) }));
+    expect(JSON.stringify(taken).length).to.be.at.most(outcomeBytesMax);
   });
 
   it("deliver the next message of a message group only after the previous one is acknowledged, and only subscribed tags", () => {

@@ -73,6 +73,7 @@ const brokerSamples: readonly Sample[] = [
   [requests.sendMessageV2, { fields: send, body: "text" }],
   [requests.sendMessage, { fields: longSend, body: "text" }],
   [requests.sendBatch, { fields: send, body: batch }],
+  [requests.sendKeyedBatch, { fields: send, body: batch }],
   [requests.heartBeat, { body: heartbeat }],
   [requests.pullMessage, { fields: pull }],
   [requests.litePullMessage, { fields: { ...pull, sysFlag: "0" } }],

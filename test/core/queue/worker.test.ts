@@ -126,6 +126,22 @@ describe("a queue worker", () => {
     expect([handlers, pending, endings]).to.deep.equal([[], [], [undefined]]);
   });
 
+  it("asks for as many jobs per pop as the broker last reported, or 32 for release 0.5", () => {
+    const { pending, answer } = startWorker(["a"], { concurrency: 1_000 });
+    let offset = 0;
+    /** Fills the oldest pop as far as the broker can. @returns the size of the newest pop. */
+    const fill = (count: number, fields: object) => {
+      const receipts = Array.from({ length: count }, () => `0:${offset++}:1`);
+      const body = Buffer.concat(receipts.map(() => message));
+      answer(requests.popMessage, { fields: { receipts: receipts.join(" "), ...fields }, body });
+      return pending.at(-1).fields.maxMsgNums;
+    };
+    expect(fill(32, {})).to.equal("32");
+    expect(pending).to.have.length(8);
+    expect(fill(32, { countMax: "128" })).to.equal("128");
+    expect(fill(32, {})).to.equal("32");
+  });
+
   it("ends before it takes a job from one of Apache's brokers", () => {
     const { pending, endings, answer } = startWorker(["a"], { lacksIds: true });
     answer(requests.withdrawPop, { code: responseCodes.unknownRequest });

@@ -93,6 +93,7 @@ const accessByCode: ReadonlyMap<number, Access> = new Map([
   [requests.sendMessage, sender("topic", "sysFlag", "properties", "batch")],
   [requests.sendMessageV2, sender("b", "f", "i", "m")],
   [requests.sendBatch, publisher("b")],
+  [requests.sendKeyedBatch, publisher("b")],
   [requests.sendReply, publisher("topic")],
   [requests.sendReplyV2, publisher("b")],
   [requests.endTransaction, anyAccount],

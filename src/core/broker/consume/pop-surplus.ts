@@ -13,6 +13,10 @@ export class PopSurplus {
     if (surplus.length > 0) this.deliveries.set(key, [...surplus, ...(this.deliveries.get(key) ?? [])]);
   }
 
+  has(group: string, topic: string): boolean {
+    return this.deliveries.has(`${group}@${topic}`);
+  }
+
   /** Removes and returns at most `countMax`. */
   claim(group: string, topic: string, countMax: number): readonly Delivery[] {
     const key = `${group}@${topic}`;

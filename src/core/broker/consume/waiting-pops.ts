@@ -74,6 +74,11 @@ export class WaitingPops<Pop extends Subscription> {
     return true;
   }
 
+  /** For each group that waits for a topic, the pop that a message would wake. */
+  *firstOfEach(topic: string): Generator<Pop> {
+    for (const { pops } of this.byTopic.get(topic)?.values() ?? []) yield pops.keys().next().value as Pop;
+  }
+
   private resume(pop: Pop): void {
     this.delete(pop);
     this.serve(pop);

@@ -17,6 +17,7 @@ export const forwardedCodes: ReadonlySet<number> = new Set([
   requests.sendMessage,
   requests.sendMessageV2,
   requests.sendBatch,
+  requests.sendKeyedBatch,
   requests.endTransaction,
   // Apache's admin API sends it to every member, and stops at the first refusal.
   requests.deleteTopicInBroker,

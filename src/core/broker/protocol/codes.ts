@@ -104,6 +104,11 @@ export const requests = {
   startGroup: 290_063,
   /** Not RocketMQ's: a name server stops waiting for a broker group that is down. */
   forgetBrokerGroup: 290_064,
+  /**
+   * Not RocketMQ's: as `sendBatch`, but each message goes to the queue of its own message group. It has its own code,
+   * because a broker that ignored a field would put all into one queue, and so break their order.
+   */
+  sendKeyedBatch: 290_065,
 } as const;
 
 export const responseCodes = {

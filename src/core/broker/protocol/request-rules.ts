@@ -156,6 +156,7 @@ const brokerRequests: RequestRules = new Map([
   [requests.sendMessage, sendRule((field) => field)],
   [requests.sendMessageV2, shortSend],
   [requests.sendBatch, shortSend],
+  [requests.sendKeyedBatch, shortSend],
   [requests.sendReply, sendRule((field) => field)],
   [requests.sendReplyV2, shortSend],
   [

@@ -13,6 +13,11 @@ export interface Take {
   readonly openMax?: number;
   /** From format 4: new messages come before those that are visible again. */
   readonly prefersNew?: true;
+  /**
+   * From format 5, instead of scans: the take shares an append with the entry before it, a message for this queue without a
+   * message group. It looks only at that message, if the queue has accepted it.
+   */
+  readonly follows?: number;
 }
 
 /** Opens deliveries for consecutive messages of a group's retry topic, so that pops of their origins find them. */

@@ -100,21 +100,33 @@ export class EntryCopies {
    * surrogates, which would be replaced.
    */
   of(data: Uint8Array | string): Uint8Array {
-    if (typeof data === "string") return this.encoder.encode(checkedUnicode(data));
+    if (typeof data === "string") return this.ofText(checkedUnicode(data));
     if (!(data instanceof Uint8Array))
       throw new LogError(
         "bad-configuration",
         `an entry is ${kindOf(data)}; allowed: a string or a Uint8Array`,
       );
     if (data.length > sharedBytesMax) return new Uint8Array(data);
-    if (this.used + data.length > this.slab.length) {
-      this.slab = new Uint8Array(slabBytes);
-      this.used = 0;
-    }
+    this.reserve(data.length);
     const copy = this.slab.subarray(this.used, this.used + data.length);
     copy.set(data);
     this.used += data.length;
     return copy;
+  }
+
+  private ofText(text: string): Uint8Array {
+    if (text.length > sharedBytesMax) return this.encoder.encode(text);
+    // A UTF-16 code unit takes at most three bytes.
+    this.reserve(3 * text.length);
+    const from = this.used;
+    this.used += this.encoder.encodeInto(text, this.slab.subarray(from)).written;
+    return this.slab.subarray(from, this.used);
+  }
+
+  private reserve(bytes: number): void {
+    if (this.used + bytes <= this.slab.length) return;
+    this.slab = new Uint8Array(slabBytes);
+    this.used = 0;
   }
 
   /** @throws LogError bad-configuration. */

@@ -8,6 +8,7 @@ import {
   renewalTimes,
 } from "../../../../core/broker/client/renewals.ts";
 import type { ParkedLease } from "../../../../core/broker/consume/parked-leases.ts";
+import { plainPopMessagesMax } from "../../../../core/broker/consume/pop-sizes.ts";
 import { nameBytesMax } from "../../../../core/broker/limits.ts";
 import { deadLetterTopicOf, requests, responseCodes } from "../../../../core/broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../../../../core/broker/protocol/message.ts";
@@ -125,7 +126,7 @@ export class GrpcMessages {
     const answer = await this.pop(request, call, {
       consumerGroup: request.group.name,
       topic: request.messageQueue.topic.name,
-      maxMsgNums: String(request.batchSize || 1),
+      maxMsgNums: String(Math.min(request.batchSize || 1, plainPopMessagesMax)),
       invisibleTime: String(invisibleMs),
       exp: expression,
       expType: type === bySql ? "SQL92" : "TAG",

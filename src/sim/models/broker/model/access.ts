@@ -76,6 +76,7 @@ export function allows(
       return may.publishes(topic);
     case requests.sendMessageV2:
     case requests.sendBatch:
+    case requests.sendKeyedBatch:
     case requests.sendReplyV2:
       return may.publishes(b);
     case requests.pullMessage:

@@ -138,6 +138,12 @@ function windowsOf(
   return [{ queue, from: offset, end: offset + marks.length, marks }];
 }
 
+/** The last message of a queue, if it has this commit log offset. */
+function windowOfLast(queue: Queue | undefined, commitLogOffset: number): readonly Window[] {
+  if (queue?.all.at(-1)?.message.commitLogOffset !== commitLogOffset) return [];
+  return [{ queue, from: queue.all.length - 1, end: queue.all.length }];
+}
+
 /** The reference model of a broker group's replicated state. It favors plain lists over speed. */
 export class StateModel {
   readonly topics: Map<string, Topic> = new Map([["TBW102", { ...plainTopic("TBW102", 8), permission: 7 }]]);
@@ -271,7 +277,7 @@ export class StateModel {
           return "misplaced";
         return this.store({ ...command.message, commitLogOffset }, command.note);
       case "take":
-        return this.take(command.take);
+        return this.take(command.take, commitLogOffset);
       case "receipt":
         return this.settle(command.receipt);
       case "acknowledgements":
@@ -643,12 +649,15 @@ export class StateModel {
     return subscription;
   }
 
-  private take(take: Take): readonly Delivery[] {
+  private take(take: Take, position: number): readonly Delivery[] {
     const retryTopic = `%RETRY%${take.group}`;
     if (!this.topics.has(retryTopic)) this.topics.set(retryTopic, plainTopic(retryTopic, 1));
     const queues = this.readQueues(take.topic);
     for (const { id } of queues) this.resets.delete(`${take.group}/${take.topic}/${id}`);
-    const windows = (take.scans ?? []).flatMap((one) => windowsOf(queues, one));
+    const windows =
+      take.follows === undefined
+        ? (take.scans ?? []).flatMap((one) => windowsOf(queues, one))
+        : windowOfLast(queues[take.follows], position - 1);
     const subscription = this.subscribe(take.group, take.topic);
     if (this.format >= 5) subscription.takenAt = take.now;
     const taken = this.deliver(subscription, this.subscription(take.group, retryTopic), take, windows);

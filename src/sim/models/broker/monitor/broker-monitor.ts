@@ -558,6 +558,7 @@ export class BrokerMonitor implements ServerModel {
       case requests.sendMessage:
       case requests.sendMessageV2:
       case requests.sendBatch:
+      case requests.sendKeyedBatch:
         return this.sends.expect(link, request);
       case requests.sendReply:
       case requests.sendReplyV2:

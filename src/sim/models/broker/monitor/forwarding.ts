@@ -14,6 +14,7 @@ const producerRequests: readonly number[] = [
   requests.sendMessage,
   requests.sendMessageV2,
   requests.sendBatch,
+  requests.sendKeyedBatch,
   requests.endTransaction,
   requests.deleteTopicInBroker,
 ];

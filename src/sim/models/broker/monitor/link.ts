@@ -89,6 +89,7 @@ const appendRequests: readonly number[] = [
   requests.sendMessage,
   requests.sendMessageV2,
   requests.sendBatch,
+  requests.sendKeyedBatch,
   requests.endTransaction,
   requests.pollTransactionChecks,
   requests.sendReply,

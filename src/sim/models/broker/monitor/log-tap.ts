@@ -184,7 +184,7 @@ export class LogTap {
       termAt: (index) => group.termAt(index),
       append: (batch, done, origin) => {
         const commands = batch.bodies.map(readCommand);
-        const settled = this.proposed(commands);
+        const settled = this.proposedWithTake(commands) ?? this.proposed(commands);
         group.append(
           batch,
           (error, appended) => {
@@ -267,6 +267,30 @@ export class LogTap {
     this.failedAt.set(id, this.failureCount);
     if (isOutdated) this.misreadAt.set(id, commitLogOffset);
     else this.unreadable.add(id);
+  }
+
+  /** A message and the take that follows it need a reason each. @returns undefined for any other append. */
+  private proposedWithTake(commands: readonly Command[]): ((result: AppendResult) => void) | undefined {
+    const last = commands.at(-1);
+    if (last?.kind !== "take" || last.take.follows === undefined) return undefined;
+    const [first] = commands;
+    const isOwn =
+      commands.length === 2 &&
+      first?.kind === "message" &&
+      first.message.topic === last.take.topic &&
+      first.message.queue === last.take.follows &&
+      first.note.order === undefined;
+    if (!isOwn)
+      this.fail(
+        "broker-entry",
+        objectsOfCommand(last),
+        "a take does not follow one message of its queue without a key",
+      );
+    const parts = commands.map((command) => this.proposed([command]));
+    return (result) => {
+      for (const [at, settled] of parts.entries())
+        settled("stored" in result ? { stored: result.stored.slice(at, at + 1) } : result);
+    };
   }
 
   private proposed(commands: readonly Command[]): (result: AppendResult) => void {

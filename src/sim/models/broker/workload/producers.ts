@@ -140,7 +140,7 @@ export class Producer {
       ),
     );
     const form = dice.oneIn(2)
-      ? { code: requests.sendBatch, fields }
+      ? { code: dice.oneIn(2) ? requests.sendBatch : requests.sendKeyedBatch, fields }
       : { code: requests.sendMessageV2, fields: { ...fields, m: "true" } };
     yield* this.send({ ...form, body: batch }, parts[0]?.properties ?? {});
   }
