@@ -1,5 +1,4 @@
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
-import { kibibyte } from "../../core/base/units.ts";
 import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
 import {
   defaultTopic,
@@ -9,7 +8,9 @@ import {
   topicNameRule,
 } from "../../core/broker/protocol/codes.ts";
 import { propertyOf } from "../../core/broker/protocol/message.ts";
+import type { RemotingCommand } from "../../core/broker/protocol/remoting.ts";
 import { originalTopicOf } from "../../core/broker/state/origins.ts";
+import { type EncodedJob, encodeBatch } from "../../core/queue/job-format.ts";
 import { plainBody } from "../../prod/clients/queues/compression.ts";
 import type { QueueClient } from "../../prod/clients/queues/queue-client.ts";
 import { CommandFault } from "../../prod/platform/process/command-fault.ts";
@@ -26,10 +27,11 @@ import {
 } from "../command/client-options.ts";
 import { type Finish, matching, runActions, wholeNumber } from "../command/commander.ts";
 import { dataFields } from "../log/log-output.ts";
-import { sendRequest, uniqueIdOf } from "../mq/messages.ts";
+import { newMessage, sendFields, uniqueIdOf } from "../mq/messages.ts";
 import { serverList } from "./addresses.ts";
 import { appendLines, readItem } from "./append-each.ts";
 import { discardDeadLetter, listFailedJobs, replayDeadLetters, showDeadLetter } from "./failed-jobs.ts";
+import { LineBatches } from "./line-batches.ts";
 import { dataText, tableText } from "./output.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 import { type Leader, TopicClient } from "./topic-client.ts";
@@ -289,18 +291,24 @@ async function send(
       "bad-arguments",
       `--queue is ${queue}, but ${topic} has queues 0 to ${queues - 1}`,
     );
-  const one = async (body: Uint8Array): Promise<{ id: string; queue: number; offset: number }> => {
-    const { id, fields } = sendRequest({ topic, key, tag, queue: queue?.toString() });
-    const response = await client.request("writes", leader.address, requests.sendMessageV2, fields, { body });
-    return { id, queue: Number(response.fields["queueId"]), offset: Number(response.fields["queueOffset"]) };
+  const outgoing = { topic, key, tag, queue: queue?.toString() };
+  const request = (batch: readonly EncodedJob[]): Promise<RemotingCommand> => {
+    const [{ data, properties }] = batch as [EncodedJob];
+    const isBatch = batch.length > 1;
+    const fields = sendFields(outgoing, isBatch ? undefined : properties);
+    const [code, body] = isBatch ? [requests.sendBatch, encodeBatch(batch)] : [requests.sendMessageV2, data];
+    return client.request("writes", leader.address, code, fields, { body });
   };
   if (single === undefined) {
-    // The size limit of a broker is configurable, and includes the headers.
-    const mayBeRefused = ({ length }: Uint8Array): boolean => length > 64 * kibibyte;
-    const { count } = await appendLines(run, source, "messages", one, mayBeRefused);
+    const batches = new LineBatches(request);
+    const one = (data: Uint8Array): Promise<void> =>
+      batches.send({ data, properties: newMessage(outgoing).properties });
+    const { count } = await appendLines(run, source, "messages", one, () => false);
     return await run.print({ topic, messages: count }, `sent ${count} messages`);
   }
-  const sent = await one(single);
+  const { id, properties } = newMessage(outgoing);
+  const { fields } = await request([{ data: single, properties }]);
+  const sent = { id, queue: Number(fields["queueId"]), offset: Number(fields["queueOffset"]) };
   await run.print(
     { topic, broker: leader.brokerName, ...sent },
     `sent to queue ${sent.queue} of ${leader.brokerName} at offset ${sent.offset}`,

@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import { LogError } from "../../core/base/errors.ts";
 import { defaultTopic, propertyNames, requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import {
@@ -35,16 +35,21 @@ export interface OutgoingMessage {
   readonly queue: string | undefined;
 }
 
-/** The fields of a `sendMessageV2` request, and the unique id that they give the message. */
-export function sendRequest({ topic, key, tag, queue }: OutgoingMessage): { id: string; fields: Fields } {
-  const id = randomBytes(16).toString("hex").toUpperCase();
+/** The properties of a message, and the unique id that they give it. */
+export function newMessage({ key, tag }: OutgoingMessage): { id: string; properties: string } {
+  const id = randomUUID().replaceAll("-", "").toUpperCase();
   const properties = [
     ["UNIQ_KEY", id],
     ["KEYS", key],
     ["TAGS", tag],
     ["WAIT", "true"],
   ].flatMap(([name, value]) => (value === undefined ? [] : [`${name}\u0001${value}`]));
-  const fields = {
+  return { id, properties: properties.join("\u0002") };
+}
+
+/** The fields of a send. @param properties of its message; undefined for a batch, whose body holds them. */
+export function sendFields({ topic, queue }: OutgoingMessage, properties: string | undefined): Fields {
+  return {
     a: "mqadmin",
     b: topic,
     c: defaultTopic,
@@ -53,12 +58,17 @@ export function sendRequest({ topic, key, tag, queue }: OutgoingMessage): { id: 
     f: "0",
     g: String(Date.now()),
     h: "0",
-    i: properties.join("\u0002"),
+    i: properties ?? "WAIT\u0001true",
     j: "0",
     k: "false",
-    m: "false",
+    m: String(properties === undefined),
   };
-  return { id, fields };
+}
+
+/** The fields of a `sendMessageV2` request, and the unique id that they give the message. */
+export function sendRequest(outgoing: OutgoingMessage): { id: string; fields: Fields } {
+  const { id, properties } = newMessage(outgoing);
+  return { id, fields: sendFields(outgoing, properties) };
 }
 
 async function sendMessage(admin: Admin, options: Options): Promise<void> {
