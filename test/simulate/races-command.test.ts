@@ -119,6 +119,7 @@ create table charges (order_id int, units int);`,
       [["--requests", "session.har", "--stand-in", "https://a.test"], 64, "without a scheme"],
       [["--requests", "session.har", "--stand-in", "a.test=schema.sql"], 66, "needs a JSON file"],
       [["--requests", "session.har", "--budget", "60"], 64, "such as 90s"],
+      [["--requests", "session.har", "--worker", "none.js mail"], 66, "--worker none.js is not a file"],
     ]) {
       const { status, stderr } = races("shop.cjs", ...args);
       expect(status, stderr).to.equal(code);

@@ -70,7 +70,7 @@ function readRecording(options: RacesOptions): Selection {
 
 function readStandIn(text: string): [string, StandInOptions] {
   const [host = "", name] = text.split(/=(.*)/s);
-  if (!isHostName(host) || /^(app2?|db|cache)$/.test(host))
+  if (!isHostName(host) || /^(app2?|db|cache|worker[\d-]*)$/.test(host))
     throw new UsageError(
       "--stand-in takes the name of an outside host, such as api.example.com, without a scheme or a port.",
     );

@@ -2,6 +2,7 @@
 import { Command } from "commander";
 import { commandFrom } from "../../prod/platform/process/invocation.ts";
 import { quoted } from "../../prod/platform/process/platform.ts";
+import { splitWords } from "../../simulate/first-test/start-up.ts";
 import { durationMs, matching, wholeNumber } from "../command/commander.ts";
 import { repeatable, type ServiceOptions, withServiceArguments } from "../sim/service-arguments.ts";
 
@@ -11,6 +12,8 @@ export interface RacesOptions extends ServiceOptions {
   readonly skip?: readonly string[];
   readonly header?: readonly string[];
   readonly setup?: string;
+  readonly worker?: readonly string[];
+  readonly crashes?: boolean;
   readonly schema?: readonly string[];
   readonly standIn?: readonly string[];
   readonly alias?: readonly string[];
@@ -45,6 +48,12 @@ export function racesProgram(): Command {
     )
     .option("--setup <file>", "a module whose function creates fixtures before the requests")
     .option(
+      "--worker <command>",
+      'a background worker, such as ./worker.js or "ROLE=mail ./worker.js --queue mail"; repeatable',
+      repeatable(),
+    )
+    .option("--crashes", "also kill the service after each write, restart it, and repeat the request or job")
+    .option(
       "--schema <path>",
       "an SQL file or directory for PostgreSQL; repeatable (default: detected)",
       repeatable(),
@@ -60,11 +69,7 @@ export function racesProgram(): Command {
       repeatable(matching(/^[^=]+=./, "PACKAGE=OTHER")),
     )
     .option("--port <port>", "the service's port, if it has several", wholeNumber(1, 65_535))
-    .option(
-      "--instances <count>",
-      "1, or 2 to send the requests of a pair to different instances",
-      wholeNumber(1, 2),
-    )
+    .option("--instances <count>", "1, or 2 to run the service and each worker twice", wholeNumber(1, 2))
     .option(
       "--ignore <name>",
       "a table or table.column whose differences do not matter; repeatable",
@@ -99,12 +104,20 @@ export function repeatCommand(argv: readonly string[], only: string | undefined)
       (word, index) => only === undefined || !(/^--only(=|$)/.test(word) || argv[index - 1] === "--only"),
     );
   const words = [...kept, ...(only === undefined ? [] : ["--only", only]), ...argv.slice(end)];
-  const masked = words.map((word, index) => {
+  return `${commandFrom(process.cwd())} races ${masked(words).map(quoted).join(" ")}`;
+}
+
+function masked(words: readonly string[]): string[] {
+  return words.map((word, index) => {
     const previous = words[index - 1] ?? "";
+    const option = word.startsWith("--worker=") ? "--worker=" : "";
+    if (option !== "" || previous === "--worker") {
+      const parts = masked(splitWords(word.slice(option.length)));
+      return option + parts.map((part) => (/\s/.test(part) ? `"${part}"` : part)).join(" ");
+    }
     if (/^--[\w-]+$/.test(previous) && secretName.test(previous) && !word.startsWith("-")) return "***";
     const [, name = "", value = ""] = /^((?:--(?:env|header)=)?[\w-]+(?:=|: *))(.+)$/s.exec(word) ?? [];
     const isSecret = secretName.test(name) && !/^(\w+ )?\{[\w.-]+\}$/.test(value);
     return isSecret ? `${name}***` : word.replace(/(:\/\/[^:/@]*:)[^/]+@/, "$1***@");
   });
-  return `${commandFrom(process.cwd())} races ${masked.map(quoted).join(" ")}`;
 }

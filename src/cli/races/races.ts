@@ -6,6 +6,7 @@ import { exitCodes } from "../../prod/platform/process/exit-codes.ts";
 import { hostMessage } from "../../prod/platform/process/host-error.ts";
 import { UsageError } from "../../prod/platform/process/usage-error.ts";
 import { hostsOf, type Survey, survey } from "../../simulate/first-test/probe.ts";
+import type { Host } from "../../simulate/options.ts";
 import { SelfTestError } from "../../simulate/pool.ts";
 import { searchRaces } from "../../simulate/races/search.ts";
 import { SimulationError } from "../../simulate/simulation-error.ts";
@@ -18,6 +19,7 @@ import { printError } from "../command/report.ts";
 import { assignments, obstacleItems, serviceOf } from "../sim/service-arguments.ts";
 import { type Inputs, readInputs, selectionText } from "./races-inputs.ts";
 import { type RacesOptions, racesProgram, repeatCommand } from "./races-options.ts";
+import { workerHint, workersOf } from "./races-workers.ts";
 
 const untestedExitCode = 2;
 const standInsShownMax = 3;
@@ -69,29 +71,47 @@ async function search(program: Command, argv: readonly string[], signal: AbortSi
   const { service, root } = serviceOf(program);
   const inputs = readInputs(options);
   const { client, setup, selection, headers, schema, handlers } = inputs;
+  const workers = workersOf(options, service, root);
   if (selection !== undefined) printError(selectionText(selection));
+  const hint = options.worker === undefined ? workerHint(root) : undefined;
+  if (hint !== undefined) printError(printable(hint));
   printError(`Starting ${printable(entry)} in a simulation…`);
   const alias = assignments(options.alias);
   const assumesHttp = selection?.recording.origin.startsWith("https:") !== true;
-  const found = await survey(service, { root, route: "/", signal, schema, handlers, alias, assumesHttp });
+  const found = await survey(service, {
+    root,
+    route: "/",
+    signal,
+    schema,
+    handlers,
+    workers,
+    alias,
+    assumesHttp,
+  });
   const url = serviceUrl(found, options, inputs);
-  if (options.instances === 2 && found.databases.length === 0)
+  const sharing = options.instances === 2 ? "--instances 2" : options.worker && "--worker";
+  if (sharing !== undefined && found.databases.length === 0)
     throw new UsageError(
-      "--instances 2 needs a PostgreSQL or Redis server that both use, and none was detected.",
+      `${sharing} needs a PostgreSQL or Redis server that both use, and none was detected.`,
     );
+  const hosts = hostsOf(found, { handlers, workers });
+  if (options.instances === 2)
+    for (const name of ["app", ...Object.keys(workers)])
+      hosts[name === "app" ? "app2" : `${name}-2`] = hosts[name] as Host;
   printError(printable(hostsText(found, url, inputs)));
 
   const asClient = (module: string | URL): object => ({ entry: module, cwd: ".", env: { BASE_URL: url } });
   const name = path.parse(entry).name;
   const { summary, text, isFailed } = await searchRaces(
     {
-      hosts: { ...hostsOf(found, handlers), ...(options.instances === 2 && { app2: found.service }) },
+      hosts,
       alias: found.alias,
       ...(setup !== undefined && { setup: asClient(setup) }),
       client: asClient(client),
       data: { url, ...(selection && { recording: selection.recording, headers }) },
       ...{ root, name, signal, watchdogSeconds },
       ...{ ignore: options.ignore, accept: options.accept, only: options.only },
+      ...(options.crashes === true && { crashes: true }),
       seed: options.seed,
       budgetSeconds: options.budget && options.budget / 1_000,
     },

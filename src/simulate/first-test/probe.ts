@@ -74,6 +74,8 @@ export interface SurveyOptions {
   readonly schema?: readonly string[] | undefined;
   /** Added to the aliases that are found. */
   readonly alias?: Readonly<Record<string, string>>;
+  /** Further programs by host name. They get the variables of the service, and need not listen on a port. */
+  readonly workers?: Readonly<Record<string, Service>>;
   /** Stand-ins by host name. The others answer with an empty object. */
   readonly handlers?: Readonly<Record<string, StandInOptions>>;
 }
@@ -81,10 +83,17 @@ export interface SurveyOptions {
 /** The option `hosts`, for a service and what it was found to need. */
 export function hostsOf(
   { service, databases, standIns }: Pick<Survey, "service" | "databases" | "standIns">,
-  handlers: SurveyOptions["handlers"],
+  { handlers, workers = {} }: Pick<SurveyOptions, "handlers" | "workers">,
 ): Record<string, Host> {
+  const pointers = Object.assign({}, ...databases.map(({ env }) => env));
   return {
     app: service,
+    ...Object.fromEntries(
+      Object.entries(workers).map(([name, worker]) => [
+        name,
+        { ...worker, env: { ...service.env, ...worker.env, ...pointers } },
+      ]),
+    ),
     ...Object.fromEntries(
       databases.map(({ host, builtIn, options }) => [host, { builtIn, options } as Host]),
     ),
@@ -94,11 +103,17 @@ export function hostsOf(
 }
 
 export async function survey(given: Service, settings: SurveyOptions): Promise<Survey> {
-  const { root, route, signal, schema, handlers } = settings;
-  const scan = scanSources(given.entry, root);
+  const { root, route, signal, schema, workers = {} } = settings;
+  const scan = scanSources(
+    given.entry,
+    root,
+    Object.values(workers).map(({ entry }) => entry),
+  );
   const { hostNames, paths } = scan;
   const alias = { ...scan.alias, ...settings.alias };
-  let databases = chooseDatabases(scan, configuredVariables(given, root), { root, schema });
+  const programs = [...Object.values(workers), given];
+  const variables = Object.assign({}, ...programs.map((program) => configuredVariables(program, root)));
+  let databases = chooseDatabases(scan, variables, { root, schema });
   // An installed application often imports Redis for an optional cache, which a variable would have to enable.
   if (
     given.entry.split(path.sep).includes("node_modules") &&
@@ -109,11 +124,11 @@ export async function survey(given: Service, settings: SurveyOptions): Promise<S
   const obstacles = scan.obstacles.filter(
     ({ feature }) => !provided.some((server) => feature.startsWith(`a ${server} server`)),
   );
-  for (const name of configuredHosts(given, root)) hostNames.add(name);
+  for (const name of programs.flatMap((program) => configuredHosts(program, root))) hostNames.add(name);
   const standIns = (): string[] =>
     [...hostNames].filter((name) => name.includes(".") && isHostName(name)).slice(-standInsMax);
   const run = async (app: Service, client: unknown, data?: unknown): Promise<Trial> => {
-    const hosts = hostsOf({ service: app, databases, standIns: standIns() }, handlers);
+    const hosts = hostsOf({ service: app, databases, standIns: standIns() }, settings);
     const options = { hosts, alias, client, data, root, signal, timeoutSeconds: 3_600, watchdogSeconds: 60 };
     const trial = await runTrial(await parseOptions(options, path.join(root, "probe.js")), { seed: 1 });
     const known = standIns().length;

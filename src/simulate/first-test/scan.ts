@@ -50,7 +50,8 @@ const route = /\.(?:get|use|route)\(\s*["'`](\/[\w/.-]*)["'`]|\b(?:url|pathname)
 const variable = /\benv(?:\.|\[["'])(\w+)/g;
 const controller = /@(?:Controller|Get)\(\s*["']\/?([\w/.-]+)["']/g;
 
-export function scanSources(entry: string, root: string): Scan {
+/** @param others the main modules of further programs, such as workers. */
+export function scanSources(entry: string, root: string, others: readonly string[] = []): Scan {
   const scan: Scan = {
     obstacles: [],
     hostNames: new Set(),
@@ -59,7 +60,7 @@ export function scanSources(entry: string, root: string): Scan {
     servers: new Set(),
     alias: {},
   };
-  const files = new Set([entry]);
+  const files = new Set([entry, ...others]);
   const packages = new Set<string>();
   for (const file of files) {
     const code = fs

@@ -18,20 +18,50 @@ export function findEntry(name: string): string | undefined {
   return isFile(file) ? fs.realpathSync(file) : undefined;
 }
 
-/** The variables, environment files and preloads of the script that runs the entry, except what a shell would expand. */
+/** The words of each command in the scripts with these names, except what a shell would expand. */
+function scriptCommands(root: string, names: readonly string[]): string[][] {
+  const { scripts } = readManifest(root);
+  return names
+    .flatMap((name) => scripts?.[name]?.split(/&&|[;|]/) ?? [])
+    .map((command) =>
+      splitWords(
+        command.replace(/ -r /g, " --require ").replace(/ (--(?:require|import|env-file[\w-]*)) +/g, " $1="),
+      ).filter((word) => !/[$`]/.test(word)),
+    );
+}
+
+/** Splits at spaces outside quotes, and removes the quotes. */
+export function splitWords(command: string): string[] {
+  const words = command.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [];
+  return words.map((word) => word.replace(/(["'])(.*?)\1/g, "$2"));
+}
+
+/** The names of the scripts that seem to start a background worker. Those for development come last. */
+export function workerScripts(root: string): string[] {
+  const names = Object.keys(readManifest(root).scripts ?? {}).filter(
+    (name) => /(^|[:_-])(worker|consumer|job|queue)s?($|[:_-])/.test(name) && !/build|test|lint/.test(name),
+  );
+  return names.sort((a, b) => Number(a.includes("dev")) - Number(b.includes("dev")));
+}
+
+/** The module that a script runs, followed by its arguments. */
+export function scriptProgram(root: string, name: string): string[] | undefined {
+  for (const words of scriptCommands(root, [name])) {
+    const position = words.findIndex(
+      (word) => /\.[cm]?[jt]s$/.test(word) && isFile(path.resolve(root, word)),
+    );
+    if (position !== -1) return words.slice(position);
+  }
+  return undefined;
+}
+
+/** The variables, environment files and preloads of the first of these scripts that runs the entry. */
 export function scriptSettings(
   entry: string,
   root: string,
+  names: readonly string[] = ["start", "serve", "dev"],
 ): { env: Record<string, string>; execArgv: string[] } {
-  const { scripts } = readManifest(root);
-  const commands = ["start", "serve", "dev"].flatMap((name) => scripts?.[name]?.split(/&&|[;|]/) ?? []);
-  for (const command of commands) {
-    const joined = command
-      .replace(/ -r /g, " --require ")
-      .replace(/ (--(?:require|import|env-file[\w-]*)) +/g, " $1=");
-    const words = (joined.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [])
-      .filter((word) => !/[$`]/.test(word))
-      .map((word) => word.replace(/(["'])(.*?)\1/g, "$2"));
+  for (const words of scriptCommands(root, names)) {
     const position = words.findIndex((word) =>
       [entry, entry.replace(/\.js$/, "")].includes(path.resolve(root, word)),
     );
