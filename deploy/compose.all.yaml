@@ -1,4 +1,4 @@
-# Every service in one container. See docs/operate/all-in-one.md.
+# Every service in one container. See docs/operate/deploy.md.
 # It uses no TLS, so its ports are not published: clients join this project's network.
 name: quorumlog-all
 

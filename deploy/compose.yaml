@@ -1,4 +1,4 @@
-# All services on one machine, with Prometheus and Grafana. See docs/operate/deploy.md.
+# All services on one machine, with Prometheus and Grafana. See docs/operate/supervisors.md.
 # The servers use no TLS, so their ports are not published: clients join this project's network.
 name: quorumlog
 

@@ -12,16 +12,18 @@ const documents = [
   "CONTRIBUTING.md",
   "SECURITY.md",
   "scenarios/README.md",
+  "examples/simulate/README.md",
   ...pages,
 ];
 
+const anchorOf = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replace(/[^\w -]/g, "")
+    .replaceAll(" ", "-");
+
 function anchorsOf(file: string): string[] {
-  return [...withoutCode(read(file)).matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
-    heading
-      .toLowerCase()
-      .replace(/[^\w -]/g, "")
-      .replaceAll(" ", "-"),
-  );
+  return [...withoutCode(read(file)).matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) => anchorOf(heading));
 }
 
 describe("the documents", () => {
@@ -51,6 +53,34 @@ describe("the documents", () => {
         .map(([, name]) => `${document}: ${name}`),
     );
     expect(missing).to.deep.equal([]);
+  });
+
+  it("include every page and section that a source file, a message or an alert names", () => {
+    const folders = ["src", "tools", "scripts", "scenarios", "bench", "examples", "bin", "conf", "deploy"];
+    const sources = [...folders, "test/mutants"].flatMap((folder) =>
+      sourcesUnder(folder, (name) => !name.endsWith(".md")),
+    );
+    const mention = /(?:"([^"\n]+)" in )?\b(docs\/[\w/-]+\.(?:md|svg|png))(?:#([\w-]+))?/g;
+    const mentions = sources.flatMap((source) =>
+      [...read(source.path).matchAll(mention)].map(([text, heading, page = "", anchor]) => {
+        const section = heading === undefined ? anchor : anchorOf(heading);
+        const exists = fs.existsSync(path.join(projectRoot, page));
+        return {
+          where: `${source.path}: ${text}`,
+          isBroken: !exists || (section && !anchorsOf(page).includes(section)),
+        };
+      }),
+    );
+    expect(mentions).to.have.length.above(100);
+    expect(mentions.filter(({ isBroken }) => isBroken).map(({ where }) => where)).to.deep.equal([]);
+  });
+
+  it("name past releases only in the changelog and on the upgrade page", () => {
+    const generated = ["api", "commands", "configuration"].map((name) => `docs/reference/${name}.md`);
+    const written = pages.filter((page) => ![...generated, "docs/operate/upgrade.md"].includes(page));
+    const release =
+      /\b(?:release|version|of|runs?|up to|from|before|quorumlog) 0\.[1-5](?:\.0)?\b(?![.\d]\d| ?(?:%|m?s\b|to\b))/;
+    expect(["README.md", ...written].filter((page) => release.test(read(page)))).to.deep.equal([]);
   });
 
   it("are all listed in the README", () => {

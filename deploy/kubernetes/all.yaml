@@ -1,4 +1,4 @@
-# Every service in each of three pods. See docs/operate/all-in-one.md, and docs/operate/deploy.md for the image. Create the secret first:
+# Every service in each of three pods. See docs/operate/deploy.md, and docs/operate/supervisors.md for the image. Create the secret first:
 #   quorumlog certs --out all --hosts quorumlog-all-0.quorumlog-all,quorumlog-all-1.quorumlog-all,quorumlog-all-2.quorumlog-all
 #   kubectl create secret generic quorumlog-all $(printf -- '--from-file=%s ' all/ca.pem all/n[0-9]* all/zk* all/*.jaas all/client-reader*)
 apiVersion: v1

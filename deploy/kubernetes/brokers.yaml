@@ -1,4 +1,4 @@
-# Name servers, one group of brokers, and gRPC proxies, with TLS. docs/operate/deploy.md describes the image and the
+# Name servers, one group of brokers, and gRPC proxies, with TLS. docs/operate/supervisors.md describes the image and the
 # secrets that they need. The comments in log.yaml explain the common settings.
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# A log of three nodes. docs/operate/deploy.md describes the image and the secret that it needs.
+# A log of three nodes. docs/operate/supervisors.md describes the image and the secret that it needs.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# Metadata servers, bookies and write proxies, with TLS and ACLs. docs/operate/deploy.md describes the image and the
+# Metadata servers, bookies and write proxies, with TLS and ACLs. docs/operate/supervisors.md describes the image and the
 # secrets that they need. The comments in log.yaml explain the common settings.
 apiVersion: v1
 kind: Service

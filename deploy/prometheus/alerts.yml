@@ -123,7 +123,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} is {{ $labels.standing }}, so one more failure may stop its group.'
-          description: Read the reason in /readyz, and see "Disk failures" in docs/operate/maintain.md.
+          description: Read the reason in /readyz, and see "Disk failures" in docs/operate/recover.md.
       - alert: QuorumlogLearnerStuck
         # The observers of a metadata ensemble never vote.
         expr: |
@@ -167,7 +167,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has stopped participating after a disk failure.'
-          description: See "Disk failures" in docs/operate/maintain.md.
+          description: See "Disk failures" in docs/operate/recover.md.
       - alert: QuorumlogRecordsCorrupt
         expr: |
           increase(quorumlog_damaged_records_total{change="found"}[10m]) > 0
@@ -189,7 +189,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No member of {{ $labels.group }} has {{ $value }} of its retained entries.
-          description: See "Incomplete members" in docs/operate/maintain.md.
+          description: See "Incomplete members" in docs/operate/recover.md.
       - alert: QuorumlogDiskFull
         expr: quorumlog_intake{intake="full"} == 1
         labels: { severity: critical }
@@ -259,7 +259,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The metadata of {{ $labels.instance }} belongs to another cluster, or was restored.
-          description: Read the reason in /readyz, and see docs/operate/bookie-recovery.md. The bookie deletes nothing meanwhile.
+          description: Read the reason in /readyz, and see docs/operate/recover.md. The bookie deletes nothing meanwhile.
       - alert: QuorumlogLedgersUnreadable
         expr: max by (job) (quorumlog_bookie_unreadable_ledgers) > 0
         for: 1m

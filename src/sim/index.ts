@@ -1,6 +1,6 @@
 /**
  * The simulator as a library. `runSeed(scenario, seed)` simulates one scenario and returns the result. Pass
- * `createNode` and `createWorkload` to simulate your own service; see docs/simulate/simulator.md.
+ * `createNode` and `createWorkload` to simulate your own service; see docs/simulate/scenarios.md.
  */
 export type { NodeId } from "../core/base/brand.ts";
 export type { Micros } from "../core/base/units.ts";

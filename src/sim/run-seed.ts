@@ -17,7 +17,7 @@ export function runSeed(scenario: Scenario, seed: number, options: RunOptions = 
   }
   if (promises.created)
     throw new TypeError(
-      `${scenario.name}: the service uses promises, and runSeed does not wait for them. Use new SimRun(scenario, seed, options) and let them resolve after each run.advance(1), as docs/simulate/simulator.md shows.`,
+      `${scenario.name}: the service uses promises, and runSeed does not wait for them. Use new SimRun(scenario, seed, options) and let them resolve after each run.advance(1), as docs/simulate/scenarios.md shows.`,
     );
   return run.result();
 }

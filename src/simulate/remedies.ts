@@ -34,7 +34,7 @@ const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
   [/^node:worker_threads|^Atomics\./, "A process has one thread. Call the worker's function directly."],
   [
     /^the Redis command/,
-    "Avoid this command in a simulation. docs/simulate/databases.md lists what the Redis host lacks.",
+    "Avoid this command in a simulation. docs/simulate/limits.md lists what the Redis host lacks.",
   ],
   [/^SQLite without/, `Install it: \`${installCommand("sqlite")}\`.`],
   [

@@ -18,8 +18,8 @@ describe("the PostgreSQL tutorial @slow", function () {
     expect(blocks("(?:sql|js)")).to.deep.equal(transferFiles.map(read));
   });
 
-  it("finds the lost update, as it and the README show", async () =>
-    expectExcerpt(await runTransfers(0, 20), blocks("text")[0] + codeBlocks("README.md", "text")[1]));
+  it("finds the lost update, as it shows", async () =>
+    expectExcerpt(await runTransfers(0, 20), blocks("text")[0]));
 
   it("then finds the repeated payment", async () =>
     expectExcerpt(await runTransfers(1, 20), blocks("text")[1]));

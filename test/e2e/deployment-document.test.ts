@@ -4,13 +4,13 @@ import { projectRoot } from "../support/sources.ts";
 import { commandsOf } from "./support/documents.ts";
 import { guideShell } from "./support/guide-shell.ts";
 
-describe("e2e: docs/operate/deploy.md", function () {
+describe("e2e: docs/operate/separate-servers.md", function () {
   this.timeout(180_000);
   const { shell } = guideShell();
 
   it("sets up both clusters, and reads back what it wrote", async () => {
     const outputs = new Map<string, string>();
-    const commands = commandsOf("docs/operate/deploy.md").map(({ text }) => text);
+    const commands = commandsOf("docs/operate/separate-servers.md").map(({ text }) => text);
     for (const command of [`PATH=${path.join(projectRoot, "bin")}:$PATH`, ...commands]) {
       const { output, code } = await shell.type(command);
       expect(code, `${command}\n${output}`).to.equal(0);

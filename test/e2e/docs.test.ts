@@ -43,6 +43,10 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
     command: /^npm run sim -- --scenario dist\/examples\/forgetful-store\.js /,
     reason: "it exits with 1; test/e2e/key-value-store.test.ts runs it",
   },
+  {
+    command: /^npm run (check|hunt) |^npm run check$/,
+    reason: "it runs this test, or runs for many minutes; test/tools/check covers it",
+  },
   { command: /^\.ci\/run$/, reason: "it runs this test" },
   {
     command: /^npm run mutants( -- --shrink)?$/,
@@ -61,7 +65,10 @@ const runElsewhere = [
   "docs/reference/commands.md", // test/e2e/package-check.mjs
   "docs/start/install.md", // test/e2e/package-check.mjs
   "docs/develop/testing.md", // test/e2e/package-check.mjs
-  "docs/operate/deploy.md", // test/e2e/deployment-document.test.ts
+  "docs/start/tour.md", // test/e2e/readme.test.ts
+  "docs/start/distributedlog.md", // test/e2e/start-pages.test.ts
+  "docs/start/dledger.md", // test/e2e/start-pages.test.ts
+  "docs/operate/separate-servers.md", // test/e2e/deployment-document.test.ts
   "docs/operate/upgrade.md", // test/soak/cluster-upgrade.ts
   "docs/develop/streams.md", // test/e2e/streams.test.ts
   "docs/develop/ledgers.md", // test/e2e/streams.test.ts
@@ -69,15 +76,12 @@ const runElsewhere = [
   "docs/develop/bullmq.md", // test/e2e/package-check.mjs, test/e2e/bullmq.test.ts, test/simulate/bullmq.test.ts
   "docs/develop/queues.md", // test/e2e/broker/queues-page.test.ts
   "docs/develop/locks.md", // test/e2e/locks-page.test.ts
-  "docs/operate/brokers.md", // test/e2e/broker/quick-deployment.test.ts
   "docs/simulate/services.md", // test/simulate/tutorial.test.ts
-  "docs/simulate/ci.md", // test/simulate/tutorial.test.ts
   "docs/simulate/databases.md", // the tests of each database in test/simulate
-  "docs/simulate/tutorial-files.md", // test/simulate/tutorial.test.ts
   "docs/simulate/tutorial.md", // test/databases/postgres-tutorial.test.ts
   "docs/simulate/races.md", // test/databases/races-tutorial.test.ts
   "docs/simulate/races-command.md", // test/simulate/races-command.test.ts
-  "docs/operate/scale.md", // test/interop/bookkeeper/apache-servers.test.ts
+  "docs/operate/migrate.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 
 const oneTurn = " --seconds 0.2 --rounds 1 --warm-up 0 --alone";
@@ -110,7 +114,7 @@ const needsNodes = /\b(bin\/quorumlog log|curl|kill)\b/;
 describe("e2e: the documents", function () {
   this.timeout(120_000);
   /** Run by readme.test.ts. */
-  const ofReadme = new Set(commandsOf("README.md").map(({ text }) => text));
+  const ofReadme = new Set(["README.md", "docs/start/tour.md"].flatMap(commandsOf).map(({ text }) => text));
   // `npm run check` tests one document at a time.
   const chosen = process.env["DOCUMENT"];
   const pages = () => sourcesUnder("docs", (name) => name.endsWith(".md")).map(({ path }) => path);

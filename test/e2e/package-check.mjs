@@ -216,7 +216,7 @@ function filesIn(page) {
 
 /**
  * Runs the tests of docs/develop/testing.md, and runner-check.mjs as two parallel files under each test runner. No runner is told
- * to exit, and Jest has the configurations of the manual.
+ * to exit, and Jest has the configuration of the manual.
  */
 function checkTestRunners() {
   const where = path.join(folder, "runners");
@@ -264,12 +264,11 @@ function checkTestRunners() {
   check("Jest with CommonJS", [...runJest, ...twice("commonjs", "js")], /"numPassedTests":2/);
   const modules = ["--experimental-vm-modules", ...runJest, "--config={}", ...twice("modules", "mjs")];
   check("Jest with ES modules", modules, /"numPassedTests":2/);
-  write("jest.config.cjs", filesIn("docs/develop/log.md")["jest.config.cjs"]);
   write(
     "client.test.js",
     'import { LogClient } from "quorumlog";\ntest("loads", () => new LogClient().close());\n',
   );
-  check("Jest as in docs/develop/log.md", [...runJest, "client.test.js"], /"numPassedTests":1/);
+  check("Jest with only a client", [...runJest, "client.test.js"], /"numPassedTests":1/);
 }
 
 /** Installs what docs/develop/bullmq.md names, and runs its first program and its NestJS application. */

@@ -3,8 +3,8 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { codeBlocks } from "../simulate/support/manuals.ts";
 import { projectRoot } from "../support/sources.ts";
-import { commandsOf, programsOf } from "./support/documents.ts";
-import { runProgram, Terminal } from "./support/terminal.ts";
+import { commandsOf } from "./support/documents.ts";
+import { Terminal } from "./support/terminal.ts";
 
 const opening = ["npm ci && npm run sim -- --seed 42 --scenario failover", "npm ci && npm test"];
 
@@ -27,19 +27,20 @@ const shows: readonly (readonly [command: string, pattern: RegExp])[] = [
   ["npm run sim -- --seed 7 --scenario partition --nodes 5 --trace trace.ndjson", /PASS/],
 ];
 
-describe("e2e: the README", function () {
+describe("e2e: the README and the tour", function () {
   this.timeout(120_000);
-  const commands = commandsOf("README.md");
+  const commands = commandsOf("docs/start/tour.md");
   let terminal: Terminal;
   before(async () => {
     terminal = await Terminal.open();
   });
   after(() => terminal.close());
 
-  it("opens with the two commands that do their own set-up, then shows `dev` and `npm start`", () => {
-    const texts = commands.map(({ text }) => text);
-    expect(texts.slice(0, 3)).to.deep.equal([...opening, "bin/quorumlog dev"]);
-    expect(texts).to.include("npm start");
+  it("opens with the two commands that do their own set-up, then shows `npm start`", () => {
+    // The tour runs `npm start`, and start-pages.test.ts runs the README's deployments.
+    const texts = commandsOf("README.md").map(({ text }) => text);
+    expect(texts.slice(0, 3)).to.deep.equal([...opening, "npm start"]);
+    expect(commands.map(({ text }) => text)).to.include("npm start");
     const scripts = JSON.parse(fs.readFileSync(path.join(projectRoot, "package.json"), "utf8")) as {
       readonly scripts: Readonly<Record<string, string>>;
     };
@@ -56,7 +57,7 @@ describe("e2e: the README", function () {
       .and.to.match(/PASS/);
   });
 
-  for (const { text, line } of commands.slice(2)) {
+  for (const { text, line } of commands) {
     // Prose repeats a command of the tour.
     if (commands.findIndex((one) => one.text === text) !== commands.findIndex((one) => one.line === line))
       continue;
@@ -69,20 +70,9 @@ describe("e2e: the README", function () {
     });
   }
 
-  it("shows the worker that the test of docs/develop/queues.md runs", () => {
-    expect(programsOf("README.md")[0].text).to.equal(programsOf("docs/develop/queues.md")[0].text);
-  });
-
   it("shows lines of the report that the test of docs/simulate/races.md reproduces", () => {
     const reportOf = (document: string) => codeBlocks(document, "text")[0].split("\n");
     expect(reportOf("docs/simulate/races.md")).to.include.members(reportOf("README.md"));
-  });
-
-  it("the program runs", async () => {
-    const [, program] = programsOf("README.md");
-    const ran = await runProgram(program?.text ?? "", terminal.peers);
-    expect(ran.code, ran.stderr).to.equal(0);
-    expect(ran.stdout.toString()).to.match(/^\d+ hello from a program\n$/);
   });
 
   it("contains every command whose output this test expects", () => {

@@ -33,7 +33,7 @@ async function texts(entries: AsyncIterable<{ readonly data: Uint8Array }>): Pro
   return all;
 }
 
-/** What `LogClient`, `LedgerClient` and `StreamClient` all promise. docs/develop/log.md describes it. */
+/** What `LogClient`, `LedgerClient` and `StreamClient` all promise. docs/develop/clients.md describes it. */
 export function clientContract(name: string, subject: Subject): void {
   describe(`the client contract: ${name}`, () => {
     const { codes } = subject;

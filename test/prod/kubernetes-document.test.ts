@@ -56,7 +56,7 @@ interface Manifest {
   };
 }
 
-const document = fs.readFileSync(path.join(projectRoot, "docs/operate/deploy.md"), "utf8");
+const document = fs.readFileSync(path.join(projectRoot, "docs/operate/supervisors.md"), "utf8");
 const shown = fs.readFileSync(path.join(projectRoot, "deploy/kubernetes/log.yaml"), "utf8");
 const manifests = loadAll(shown) as readonly Manifest[];
 

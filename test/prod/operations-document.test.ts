@@ -7,9 +7,9 @@ import { projectRoot } from "../support/sources.ts";
 
 const read = (name: string): string => fs.readFileSync(path.join(projectRoot, "docs", name), "utf8");
 
-describe("docs/operate/maintain.md", () => {
+describe("docs/operate/separate-servers.md", () => {
   it("shows a three-machine configuration that a node accepts, apart from the certificates", () => {
-    const [, shown = ""] = /```properties\n([^`]+)```/.exec(read("operate/maintain.md")) ?? [];
+    const [, shown = ""] = /```properties\n([^`]+)```/.exec(read("operate/separate-servers.md")) ?? [];
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-operations-"));
     try {
       const file = path.join(directory, "n0.conf");

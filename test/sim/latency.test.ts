@@ -45,7 +45,7 @@ describe("latency budgets", () => {
   });
 
   it("are stated in the manual", () => {
-    const manual = readFileSync("docs/simulate/simulator.md", "utf8");
+    const manual = readFileSync("docs/reference/simulator.md", "utf8");
     for (const [name, { roundTrips, syncs }] of budgets)
       expect(manual).to.include(`| ${name} | ${roundTrips} | ${syncs}`);
   });

@@ -4,8 +4,8 @@ import { expect } from "chai";
 import { formatKnob, knobPaths, knobs } from "#sim/faults/settings";
 import { projectRoot } from "../support/sources.ts";
 
-describe("docs/simulate/simulator.md", () => {
-  const document = fs.readFileSync(path.join(projectRoot, "docs/simulate/simulator.md"), "utf8");
+describe("docs/reference/simulator.md", () => {
+  const document = fs.readFileSync(path.join(projectRoot, "docs/reference/simulator.md"), "utf8");
 
   // `--settings` describes the others; see test/cli/sim.
   it("has a row for every setting of the machines, with its default and its meaning", () => {

@@ -8,7 +8,7 @@ import { codeBlocks as blocks, expectExcerpt } from "./support/manuals.ts";
 import { isFull } from "./support/scale.js";
 
 const read = (file) => fs.readFileSync(path.join(projectRoot, file), "utf8");
-const [server, test, fixedSave] = blocks("docs/simulate/tutorial-files.md", "js");
+const [server, test, fixedSave] = blocks("examples/simulate/README.md", "js");
 const fixed = server
   .replace("readFile,", "open, readFile,")
   .replace(/async function save.*?\n}\n/s, fixedSave);
@@ -58,7 +58,7 @@ describe("the tutorial", () => {
   it("fails with the output that it shows", () => {
     const { status, output } = run("node:test", server);
     expect(status).to.equal(1);
-    expectExcerpt(output, blocks("docs/simulate/tutorial-files.md", "text").join(""));
+    expectExcerpt(output, blocks("examples/simulate/README.md", "text").join(""));
   });
 
   for (const runner of Object.keys(runners))
@@ -76,8 +76,7 @@ describe("the tutorial", () => {
       "notes.sim.js": `export default ${options};`,
     };
     for (const [name, text] of Object.entries(files)) fs.writeFileSync(path.join(project, name), text);
-    const commands = ["docs/simulate/services.md", "docs/simulate/ci.md"]
-      .flatMap((page) => blocks(page, "sh"))
+    const commands = blocks("docs/simulate/services.md", "sh")
       .join("")
       .replaceAll("npx quorumlog", "node_modules/quorumlog/dist/cli/quorumlog.js")
       .replace("1..500 --jobs 4", "1..2 --jobs 1")

@@ -24,7 +24,7 @@ import {
 } from "./support/soak.ts";
 
 /**
- * The memory bound in docs/reference/operations.md for a node with default limits and this many misbehaving clients.
+ * The memory bound in docs/reference/limits.md for a node with default limits and this many misbehaving clients.
  */
 const residentMiBMax = 640;
 /** Other clients must make progress: the longest allowed gap between two acknowledgements. */

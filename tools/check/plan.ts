@@ -123,7 +123,9 @@ export class Plan {
           this.documents.filter((name) => testCode.includes(name)),
         );
       const manuals = this.documents.filter((name) => /^(docs|scenarios)\//.test(name));
-      return manuals.map((manual) => step(manual, [manual, "README.md"], { DOCUMENT: manual }));
+      return manuals.map((manual) =>
+        step(manual, [manual, "README.md", "docs/start/tour.md"], { DOCUMENT: manual }),
+      );
     });
   }
 
@@ -135,10 +137,10 @@ export class Plan {
     return { name: "lint", action: { type: "script", args }, context: this.context, inputs };
   }
 
-  /** The reference contains doc comments, so the sources count with their whole text. */
+  /** The references contain doc comments, so the sources count with their whole text. */
   private api(): Step {
     const args = ["dist/tools/check/api/main.js", "--check"];
-    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^docs\/reference\/api\.md$/.test(file));
+    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^docs\/reference\//.test(file));
     const inputs: Input[] = [
       "exists:docs/reference/api.md",
       ...files.map((file): Input => `text:${file}`),
@@ -155,7 +157,7 @@ export class Plan {
       "text:test/e2e/installed-session.sh",
       "text:test/e2e/support/runner-check.mjs",
       ...["bin", "conf"].flatMap((folder) => folderInputs(tree, folder)),
-      ...["develop/log", "develop/testing", "reference/commands", "start/install"].map(
+      ...["develop/testing", "reference/commands", "start/install"].map(
         (name): Input => `commands:docs/${name}.md`,
       ),
     ];

@@ -159,7 +159,7 @@ async function restoreWholeHost(run: ClientRun, values: Values): Promise<void> {
       );
     },
   });
-  const advice = `Start \`quorumlog serve all\` with ${data}, alone or as the first of three hosts, and the others with empty directories.\nThen restart the clients: new entries reuse the positions of lost ones (docs/operate/positions.md).`;
+  const advice = `Start \`quorumlog serve all\` with ${data}, alone or as the first of three hosts, and the others with empty directories.\nThen restart the clients: new entries reuse the positions of lost ones (docs/operate/backup.md).`;
   await run.print({ advice }, advice);
 }
 

@@ -3,6 +3,7 @@ import { QuorumlogError } from "../base/errors.ts";
 export type BackupFaultCode =
   /** The directory has no manifest: no backup to it has finished. */
   | "incomplete-backup"
+  /** A file of the backup is missing or corrupt. */
   | "corrupt-backup"
   /** The directory holds something else, or a backup that this one must not replace. */
   | "wrong-backup"
@@ -10,9 +11,11 @@ export type BackupFaultCode =
   | "not-empty"
   /** The source cannot prove that it has every acknowledged entry. */
   | "not-current"
+  /** The node was removed from its group, or has not joined it. */
   | "not-a-member"
   /** The backup lacks entries, ACLs or streams that the user has not agreed to omit. */
   | "not-whole"
+  /** The directory does not have the requested generation. */
   | "no-such-generation"
   /** Another backup has taken over the directory. */
   | "lock-lost";

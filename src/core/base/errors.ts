@@ -3,42 +3,79 @@
  * the message. The numbers are used on the wire and are never reused.
  */
 export const faultCodes = {
+  /** The node is not the leader. `LogClient` follows the leader automatically. */
   "not-leader": 1,
+  /** The new leader has not applied its log yet. */
   "leader-not-ready": 2,
+  /** The leader is transferring its leadership. */
   "leader-transferring": 3,
+  /** A majority of the voters cannot be reached. */
   "no-quorum": 4,
+  /** The service is overloaded, too many calls are waiting, or the server has too many clients. */
   "pending-full": 5,
+  /** The entry exceeds the size limit. */
   "entry-too-large": 6,
+  /** The batch has too many entries or bytes. */
   "batch-too-large": 7,
+  /** The session has been evicted. */
   "session-expired": 8,
+  /** The previous append of the session is not in the log yet. */
   "sequence-gap": 9,
+  /** The append is so old that the session no longer remembers its result. */
   "sequence-too-old": 10,
+  /** Reserved. A server evicts the oldest session instead. */
   "sessions-full": 11,
+  /** The index is beyond the end of the log, or its entry was lost in a restore. */
   "index-out-of-range": 12,
+  /** The entry is internal, such as a new leader's no-op. */
   "internal-entry": 13,
+  /** The node does not serve this Raft group. */
   "unknown-group": 14,
+  /** The node is not a member, or another node answers at its address. */
   "unknown-node": 15,
+  /** The node belongs to another cluster, as after a restore. Create a new client. */
   "wrong-cluster": 16,
+  /** The other side, or a data directory, has a version or format that is not supported. */
   "wrong-version": 17,
+  /** Reserved. No server reports it. */
   "wrong-incarnation": 18,
+  /** A request, a response or a program's command is invalid. */
   "malformed-frame": 19,
+  /** A request or response exceeds the size limit of the protocol. */
   "frame-too-large": 20,
+  /** The disk of the leader, or of a majority, is full. */
   "disk-full": 21,
+  /** A read, write or sync of the node's disk has failed. */
   "disk-error": 22,
+  /** The data is corrupt. */
   damaged: 23,
+  /** The node has an empty directory, and has not caught up yet. */
   wiped: 24,
+  /** No writable node can lead. */
   "read-only": 25,
+  /** The call's `timeoutMs` has passed, and it had no effect. The message names what it was waiting for. */
   timeout: 26,
+  /** A request was sent, and no response arrived. The call may have taken effect. */
   "outcome-unknown": 27,
+  /** The node cannot be reached, or cannot serve the request now. */
   unavailable: 28,
+  /** The node is stopping. */
   stopping: 29,
+  /** Access is denied, or only one side uses TLS. */
   "not-authorised": 30,
+  /** An option, an argument or a configuration key is invalid. */
   "bad-configuration": 31,
+  /** Another process has locked the data directory. */
   "directory-in-use": 32,
+  /** The data directory belongs to another node or group, or cannot be used as it is. */
   "wrong-directory": 33,
+  /** The call's signal was aborted, or the client was closed. */
   cancelled: 34,
+  /** The leader has aborted the transfer of its leadership. */
   "transfer-failed": 35,
+  /** The entry is no longer retained. The error has `firstIndex`. */
   "index-below-start": 36,
+  /** The log's program has failed to answer a query. */
   "program-failed": 37,
 } as const;
 

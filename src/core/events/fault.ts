@@ -9,6 +9,7 @@ export type EventFaultCode =
   | "id-reused"
   /** The log has reached its limit on streams or events. Nothing was stored. */
   | "limit-reached"
+  /** An argument is invalid, or an event has a value that JSON cannot hold. Nothing was stored. */
   | "bad-arguments"
   /** The append may or may not have been stored. It is safe to repeat it with the error's `id`. */
   | "outcome-unknown"

@@ -2,6 +2,7 @@ import { QuorumlogError, type Retry } from "../base/errors.ts";
 
 /** The error codes of a ledger client. */
 export type LedgerFaultCode =
+  /** The ledger does not exist. */
   | "no-such-ledger"
   /** The id that the caller chose belongs to another ledger, which may have been deleted. */
   | "ledger-exists"
@@ -10,14 +11,19 @@ export type LedgerFaultCode =
    * be in the ledger.
    */
   | "ledger-fenced"
+  /** The ledger is closed, and accepts no more entries. */
   | "ledger-closed"
+  /** The entry id is beyond the end of the ledger. */
   | "no-such-entry"
   /** The caller chose an entry id twice. */
   | "duplicate-entry"
+  /** The password is not the one with which the ledger was created. */
   | "wrong-password"
   /** A bookie or a metadata server has refused the client's certificate, its role or its login. */
   | "not-authorised"
+  /** An argument or option is invalid. */
   | "bad-arguments"
+  /** The entry exceeds the size limit. It was not stored. */
   | "entry-too-large"
   /** Fewer bookies are registered than the ensemble needs. */
   | "not-enough-bookies"
@@ -27,6 +33,7 @@ export type LedgerFaultCode =
   | "damaged"
   /** The appends in flight have reached the client's limit. */
   | "pending-full"
+  /** No metadata server has responded. */
   | "metadata-unavailable"
   /** The metadata is malformed, or in a format that this version does not support. */
   | "bad-metadata"
@@ -34,6 +41,7 @@ export type LedgerFaultCode =
   | "timeout"
   /** The call's signal was aborted. */
   | "cancelled"
+  /** The client was closed. */
   | "client-closed";
 
 /** Whether the same call may be retried, provided that it had no effect. */

@@ -3,6 +3,7 @@ import type { Fault } from "../io/faults.ts";
 
 /** The error codes of a lock. After any of them the caller does not hold the lock. */
 export type LockFaultCode =
+  /** An argument or option is invalid. */
   | "bad-arguments"
   /** The client's certificate or login, or a znode's ACL, does not allow the call. */
   | "not-authorised"
@@ -16,6 +17,7 @@ export type LockFaultCode =
   | "lock-lost"
   /** The reason of a lock's signal after `release`. */
   | "released"
+  /** The client was closed. */
   | "closed";
 
 const retries: { readonly [code in LockFaultCode]: Retry } = {

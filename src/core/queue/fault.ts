@@ -4,6 +4,7 @@ import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 
 /** The error codes of a queue. */
 export type QueueFaultCode =
+  /** The topic does not exist. Create it first. */
   | "no-such-topic"
   /** The group has no dead letter with the id. */
   | "no-such-job"
@@ -11,7 +12,7 @@ export type QueueFaultCode =
   | "bad-arguments"
   /** The client's certificate or account, or the topic's permission, does not allow the call. */
   | "not-authorised"
-  /** The brokers are too old for the call, or their upgrade is not finalized. */
+  /** The brokers are too old for the call, their upgrade is not finalized, or they are Apache RocketMQ's. */
   | "unsupported"
   /** The job could not have been stored in time, or too many sends are waiting. It was not stored. */
   | "pending-full"
@@ -27,6 +28,7 @@ export type QueueFaultCode =
   | "trimmed"
   /** The reason of a job's signal: another worker may receive the job. */
   | "lease-lost"
+  /** The client was closed. */
   | "closed";
 
 const retries: { readonly [code in QueueFaultCode]: Retry } = {

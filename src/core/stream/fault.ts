@@ -6,6 +6,7 @@ import { type Dlsn, shortDlsnText } from "./dlsn.ts";
 
 /** The error codes of a stream. */
 export type StreamFaultCode =
+  /** The stream does not exist, or was deleted while it was being read. */
   | "no-such-stream"
   /**
    * Another writer has taken over the stream. A record that was in flight may or may not have been stored.
@@ -13,12 +14,17 @@ export type StreamFaultCode =
   | "stream-taken"
   /** The transaction id is lower than the previous one. */
   | "txid-too-low"
+  /** The record exceeds the size limit. It was not stored. */
   | "record-too-large"
+  /** The record could not have been stored in time, or too many are waiting. It was not stored. */
   | "pending-full"
+  /** The stream has been marked as ended, and accepts no more records. */
   | "end-of-stream"
   /** The reader's next record has expired or was truncated. The error has `oldest`. */
   | "records-deleted"
+  /** A record or the stream's metadata is corrupt. */
   | "damaged"
+  /** An argument is invalid, or a position is beyond the end of the stream or was lost in a restore. */
   | "bad-arguments"
   /** The client's certificate does not permit writes. */
   | "not-authorised"
@@ -30,6 +36,7 @@ export type StreamFaultCode =
   | "timeout"
   /** The call's signal was aborted. It had no effect. */
   | "cancelled"
+  /** The client was closed. */
   | "closed";
 
 const retries: { readonly [code in StreamFaultCode]: Retry } = {

@@ -10,7 +10,7 @@ import { programsOf } from "../support/documents.ts";
 
 describe("e2e: docs/develop/queues.md", function () {
   this.timeout(180_000);
-  const [worker, producer, validator, bulk, replay, ...others] = programsOf("docs/develop/queues.md");
+  const [worker, validator, bulk, replay, ...others] = programsOf("docs/develop/queues.md");
   let processes: Processes;
   let nameServer = "";
 
@@ -38,11 +38,9 @@ describe("e2e: docs/develop/queues.md", function () {
     return { child, exit, prints };
   }
 
-  it("starts with a worker of six lines, which waits for its topic and receives a job", async () => {
-    expect(worker.text.split("\n")).to.have.length(6);
+  it("starts with a program that sends a job and receives it", async () => {
     expect(others).to.deep.equal([]);
     const running = start(worker);
-    expect(await start(producer).exit).to.deep.equal({ code: 0, output: "" });
     await running.prints(/sending { to: 'ada@example.com' }/);
     running.child.kill();
   });
@@ -56,7 +54,7 @@ describe("e2e: docs/develop/queues.md", function () {
 
   it("lists and replays the dead letter, once", async () => {
     expect((await start(replay).exit).output).to.match(
-      /^emails [0-9A-F]{32} 1 unknown recipient ada@example.com\nreplayed 1\n$/,
+      /^signups [0-9A-F]{32} 1 unknown recipient ada@example.com\nreplayed 1\n$/,
     );
     expect(await start(replay).exit).to.deep.equal({ code: 0, output: "replayed 0\n" });
   });

@@ -50,7 +50,7 @@ function configurations(host: number): Record<string, readonly string[]> {
   };
 }
 
-/** The section "A secure stream cluster" of docs/operate/deploy-tls.md. */
+/** The section "A secure stream cluster" of docs/operate/separate-servers.md. */
 describe("e2e: the cluster guide's stack on three hosts, with TLS and ACLs", function () {
   this.timeout(240_000);
   const { shell } = guideShell();

@@ -8,7 +8,7 @@ import { GuideShell } from "../support/guide-shell.ts";
 import { type Container, Containers } from "./containers.ts";
 import { textOf } from "./files.ts";
 
-const manual = readDocumentCode(path.join(projectRoot, "docs/operate/deploy.md"));
+const manual = readDocumentCode(path.join(projectRoot, "docs/operate/supervisors.md"));
 
 const secretOf = ({ volumes }): string => volumes.find(({ secret }) => secret).secret.secretName;
 

@@ -32,8 +32,8 @@ describe("interop: our clients and proxies on Apache's servers", function () {
 
   describe("ledgers", () => sharesLedgers(() => ({ apache, servers, ledgersRoot: "/ledgers" })));
 
-  describe("streams, by the commands of docs/operate/scale.md", () => {
-    const commands = commandsOf("docs/operate/scale.md").map(({ text }) => text);
+  describe("streams, by the commands of docs/operate/migrate.md", () => {
+    const commands = commandsOf("docs/operate/migrate.md").map(({ text }) => text);
     const old = (): string => `distributedlog://${servers}/old`;
     const isolated = { DLOG_PID_DIR: data, DLOG_LOG_DIR: data, WP_STATS_PORT: "0", WP_SERVICE_PORT: "" };
     /** The document's command that contains a word, on this test's servers. */

@@ -1,4 +1,4 @@
-/** The procedures of docs/operate/members.md and docs/operate/security.md. */
+/** The procedures of docs/operate/maintain.md and docs/operate/security.md. */
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { retry } from "#harness/processes";

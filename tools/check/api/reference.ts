@@ -1,11 +1,11 @@
 /** Formats the public API as a Markdown page. */
 import type { EntryPoint, Item, Surface } from "./surface.ts";
 
-const introduction = `<!-- Generated from the doc comments in src. Do not edit: see "The public API" in CONTRIBUTING.md. -->
+const introduction = `<!-- Generated from the doc comments in src. Do not edit: see "Generated references" in CONTRIBUTING.md. -->
 
 # API reference
 
-This page lists every export of the package. For examples, start with [Clients](../develop/log.md), [State machines](../develop/programs.md) or [Simulate Node.js services](../simulate/services.md).`;
+This page lists every export of the package. For examples, start with [Clients](../develop/clients.md), [State machines](../develop/programs.md) or [Simulate Node.js services](../simulate/services.md).`;
 
 const supportingIntroduction = `## Supporting types
 

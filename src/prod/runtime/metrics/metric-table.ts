@@ -7,7 +7,7 @@ export type MetricDefinition = readonly [
   meaning: string,
 ];
 
-/** Every metric of every server, by section of the manual. After an edit, run `scripts/metrics-manual.mjs`. */
+/** Every metric of every server, by section of the manual. After an edit, run `npm run api`. */
 // biome-ignore format: one row per metric
 export const metricSections: { readonly [section: string]: readonly MetricDefinition[] } = {
   Process: [
@@ -17,7 +17,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_event_loop_delay_max_seconds", "gauge", [], "The longest stall in the same period. A stall near the election timeout deposes a leader."],
     ["quorumlog_task_faults_total", "counter", ["task"], "Failed rounds of a background task, such as `garbage-collection`, `audit`, `snapshot` or `stream-retention`. The log has the cause."],
     ["quorumlog_task_failing", "gauge", ["task"], "1 if the last three rounds of the task failed, wholly or for some item. `quorumlog status` shows the last fault."],
-    ["quorumlog_admission_wait_seconds", "gauge", ["queue"], "How long a new write of the heaviest client is expected to take; 0 while no write waits for [admission](../operate/overload.md)."],
+    ["quorumlog_admission_wait_seconds", "gauge", ["queue"], "How long a new write of the heaviest client is expected to take; 0 while no write waits for [admission](../operate/monitor.md#overload)."],
     ["quorumlog_admission_refusals_total", "counter", ["queue"], "Writes that were refused because they could not have finished in time. None of them was stored."],
     ["quorumlog_clock_offset_seconds", "gauge", ["peer"], "How far another member's clock, or for a write proxy the metadata server's, is ahead of this server's."],
     ["process_resident_memory_bytes", "gauge", [], "Resident memory. A log node's does not grow with its log."],
@@ -81,7 +81,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
   ],
   "Jobs of BullMQ": [
     ["quorumlog_jobs", "gauge", ["state"], "The jobs of all queues, by BullMQ's state."],
-    ["quorumlog_jobs_records", "gauge", [], "The [records](../develop/bullmq.md#limits) that the node holds in memory."],
+    ["quorumlog_jobs_records", "gauge", [], "The [records](limits.md#bullmq) that the node holds in memory."],
     ["quorumlog_jobs_records_max", "gauge", [], "The number of records at which adds are refused."],
     ["quorumlog_jobs_payload_bytes", "gauge", [], "The data, results and log lines of jobs that the log retains."],
     ["quorumlog_jobs_disk_full", "gauge", [], "1 while the node, as the leader, would refuse adds to keep disk space for the workers."],
@@ -112,7 +112,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_bookie_read_only", "gauge", [], "1 while the bookie is read-only."],
     ["quorumlog_bookie_directory_size_bytes", "gauge", ["directory"], "The size of each ledger directory's file system."],
     ["quorumlog_bookie_directory_free_bytes", "gauge", ["directory"], "Its free bytes."],
-    ["quorumlog_bookie_corrupt_ledgers", "gauge", [], "Ledgers with [corrupt copies](../operate/bookies.md#corruption) on this bookie that are not repaired yet."],
+    ["quorumlog_bookie_corrupt_ledgers", "gauge", [], "Ledgers with [corrupt copies](../operate/bookies.md#auto-recovery) on this bookie that are not repaired yet."],
     ["quorumlog_bookie_corruptions_total", "counter", ["part"], "Corrupt parts of entry logs found: `record`, `index` or `footer`."],
     ["quorumlog_bookie_scrubbed_bytes_total", "counter", [], "Bytes read by the scrub."],
     ["quorumlog_bookie_scrubs_total", "counter", [], "Completed passes of the scrub."],
@@ -134,8 +134,8 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_broker_overdue_bytes", "gauge", ["consumer_group", "topic"], "Estimated size of the unfinished messages that are [kept beyond the retention time](../operate/brokers.md#retention). Only the leader reports it, for the 20 largest pairs."],
     ["quorumlog_broker_expiring_messages", "gauge", ["consumer_group", "topic"], "Unfinished messages that a retention limit will soon delete. Only the leader reports them, for the 20 largest pairs."],
     ["quorumlog_broker_expired_messages", "gauge", ["consumer_group", "topic"], "Unfinished messages that a retention limit has deleted so far. Only the leader reports them, for the 20 latest pairs."],
-    ["quorumlog_broker_discarded_transactions_total", "counter", [], "Transactions that this broker has discarded, because their producers [decided none of the checks](brokers.md#transactions)."],
-    ["quorumlog_broker_refused_commits_total", "counter", [], "Commits that were refused, because the [transaction](brokers.md#transactions) had been rolled back or discarded."],
+    ["quorumlog_broker_discarded_transactions_total", "counter", [], "Transactions that this broker has discarded, because their producers [decided none of the checks](../develop/rocketmq.md#transactions)."],
+    ["quorumlog_broker_refused_commits_total", "counter", [], "Commits that were refused, because the [transaction](../develop/rocketmq.md#transactions) had been rolled back or discarded."],
     ["quorumlog_broker_forwarded_total", "counter", [], "Requests that this broker has [forwarded](../operate/brokers.md#restarts-and-failover) to its leader."],
     ["quorumlog_broker_index_bytes", "gauge", [], "Size of the message index on disk."],
     ["quorumlog_broker_index_gaps", "gauge", [], "Ranges of the log that the index has yet to be rebuilt for."],
@@ -144,9 +144,9 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_broker_messages_total", "counter", [], "Messages that producers sent to this broker."],
     ["quorumlog_broker_disk_full", "gauge", [], "1 while the disk is [too full for sends](../operate/brokers.md#full-disks)."],
     ["quorumlog_broker_consumer_lag", "gauge", ["consumer_group", "topic"], "Retained messages from the group's first unacknowledged one to the end of each queue. Only the leader reports it."],
-    ["quorumlog_broker_consumer_messages", "gauge", ["consumer_group", "topic", "state"], "The group's messages that are [`waiting`, `in-flight` or `retrying`](commands.md#consumer-groups). Only the leader reports them."],
+    ["quorumlog_broker_consumer_messages", "gauge", ["consumer_group", "topic", "state"], "The group's messages that are [`waiting`, `in-flight` or `retrying`](../develop/queues.md#inspect-and-pause-a-group). Only the leader reports them."],
     ["quorumlog_broker_scheduled_messages", "gauge", ["topic"], "The topic's delayed messages that are not due yet. Only the leader reports them, for up to 1,000 topics."],
-    ["quorumlog_broker_consumer_paused", "gauge", ["consumer_group"], "1 while the group is [paused](../develop/queues.md#pause-a-group); otherwise absent. Only the leader reports it."],
+    ["quorumlog_broker_consumer_paused", "gauge", ["consumer_group"], "1 while the group is [paused](../develop/queues.md#inspect-and-pause-a-group); otherwise absent. Only the leader reports it."],
     ["quorumlog_broker_consumer_stopped", "gauge", ["consumer_group", "topic"], "1 while the group has reached `maxUnacknowledgedMessages`, which holds back new messages; otherwise absent. Only the leader reports it, for up to 20 pairs."],
     ["quorumlog_broker_dead_letters", "gauge", ["consumer_group"], "Retained dead letters that the group has not replayed, discarded or consumed. Only the leader reports them."],
     ["quorumlog_broker_consumer_lag_truncated", "gauge", [], "1 if lags or counts are omitted. A scrape covers 1,000 pairs of a group and a topic, and separately 1,000 groups with dead letters, each in about 16,000 queues."],

@@ -1,17 +1,6 @@
-import { spawnSync } from "node:child_process";
 import { expect } from "chai";
 import { DurationHistogram } from "#prod/runtime/metrics/counters";
 import { MetricRegistry } from "#prod/runtime/metrics/metric-registry";
-import { projectRoot } from "../../../support/sources.ts";
-
-describe("docs/reference/metrics.md", () => {
-  it("has the rows of the metric table (after an edit, run scripts/metrics-manual.mjs)", () => {
-    const checked = spawnSync(process.execPath, ["scripts/metrics-manual.mjs", "--check"], {
-      cwd: projectRoot,
-    });
-    expect(checked.status, String(checked.stderr)).to.equal(0);
-  });
-});
 
 describe("the Prometheus page", () => {
   it("spells NaN as the exposition format does", async () => {

@@ -339,7 +339,9 @@ describe("configuration", () => {
     const manual = fs.readFileSync(path.join(projectRoot, "docs/reference/configuration.md"), "utf8");
     const [ofNode = "", ofLimits = ""] = manual.split("## Times and limits");
     const rowsOf = (text: string): string[] =>
-      (text.split("## Clients")[0] ?? "").split("\n").filter((line) => line.startsWith("| `"));
+      (text.split("## Files of the Apache servers")[0] ?? "")
+        .split("\n")
+        .filter((line) => line.startsWith("| `"));
     const expected = { node: [] as string[], limits: [] as string[] };
     for (const { key, flag, env, fallback, allowed, doc, limit } of configKeys) {
       const usual = fallback === undefined ? "" : `\`${fallback}\``;

@@ -23,7 +23,7 @@ import { entryFact, type Fact, fenceFact, JournalRecords } from "./journal-recor
 
 const obsolete = "removes-only-obsolete";
 
-/** The preconditions for changing a bookie's files. Source: docs/internals/safety.md. */
+/** The preconditions for changing a bookie's files. See docs/internals/safety.md. */
 export class BookieFiles {
   readonly journal: JournalRecords;
   private readonly disk: DiskWorld;

@@ -35,7 +35,7 @@ const segmentNames = /^segment-\d+$/;
 /** A file that stays open keeps the name under which it was created. */
 const openSegmentNames = /^segment-/;
 
-/** The preconditions for changing the files of a write-ahead log. Source: docs/internals/safety.md. */
+/** The preconditions for changing the files of a write-ahead log. See docs/internals/safety.md. */
 export function logFileRules(log: DurableLog, owner: LogOwner): readonly FileRule[] {
   const segments = new SegmentRules(log, owner);
   return [
