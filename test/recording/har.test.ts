@@ -1,7 +1,10 @@
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
 import { gzipSync } from "node:zlib";
 import { expect } from "chai";
 import { InputError } from "#prod/platform/process/command-fault";
-import { parseHar } from "#simulate/races/recording/har";
+import { parseHar, readHar } from "#simulate/races/recording/har";
 import { selectRequests } from "#simulate/races/recording/selection";
 import { entry, harText } from "../support/har.ts";
 
@@ -64,11 +67,6 @@ describe("a HAR file", () => {
     ["compressed", gzipSync("{}"), "It is compressed"],
     ["binary", Buffer.from([0x89, 0x50]), "not UTF-8"],
     ["without a URL", harText([order, null]), "Entry 2 has no absolute request.url"],
-    [
-      "with an invalid header",
-      harText([entry("GET /", { headers: { "a b": "hunter2" } })]),
-      "request.headers",
-    ],
   ]) {
     it(`is refused, and not quoted, if it is ${name}`, () => {
       expect(() => parseHar(Buffer.from(bytes)))
@@ -77,6 +75,116 @@ describe("a HAR file", () => {
         .not.include("hunter2");
     });
   }
+});
+
+describe("a HAR file as exporters write it", () => {
+  const formType = "application/x-www-form-urlencoded";
+  const withBody = (one, postData) => ({ ...one, request: { ...one.request, postData } });
+  const exported = (name: string, entries: object[]) =>
+    Buffer.from(JSON.stringify({ log: { creator: { name }, entries } }));
+  const bodies = ({ recording }) =>
+    recording.exchanges.map(({ method, target, body }) => `${method} ${target} ${body}`.trim());
+
+  it("has the parameters of a form escaped once, by its length or its exporter", () => {
+    for (const [exporter, value, hasLength, body] of [
+      ["", "take%20off", true, "a=take%2520off"],
+      ["", "take%20off", true, "a=take%20off"],
+      ["", "1+1", true, "a=1%2B1"],
+      ["", "take off", true, "a=take+off"],
+      ["Playwright", "take%20off", false, "a=take%2520off"],
+      ["Firefox", "1+1", false, "a=1%2B1"],
+      ["WebInspector", "take+off%21", false, "a=take+off%21"],
+    ]) {
+      const one = entry("POST /a", { headers: hasLength ? { "Content-Length": `${body.length}` } : {} });
+      const form = withBody(one, { mimeType: formType, text: "", params: [{ name: "a", value }] });
+      expect(parseHar(exported(exporter, [form]))[0].body, `${exporter} ${value}`).to.equal(body);
+    }
+  });
+
+  it("is not refused for what is skipped, or for a header that the replay does not need", () => {
+    const odd = { headers: { "Set-Cookie": "guard=a\u0001b", "bad name": "1", "X-Odd": "\u0000" } };
+    const headers = { "POST /a HTTP/1.1": "", Cookie: "guard=a\u0001b; sid=1" };
+    const { recording } = select([
+      entry("GET https://images.example.net/logo", odd, { ...odd, status: 1_000 }),
+      entry("GET http://[invalid/"),
+      entry("GET /app.js", odd),
+      entry("POST /a", { headers }, odd),
+    ]);
+    expect(recording.exchanges.map((one) => [one.headers, one.reply.headers])).to.deep.equal([
+      [[["cookie", "sid=1"]], []],
+    ]);
+  });
+
+  it("is refused, and not quoted, for a header that the service needs and that cannot be sent", () => {
+    const entries = [entry("POST /a"), entry("POST /b", { headers: { Authorization: "hunter2\u0001" } })];
+    expect(() => select(entries))
+      .to.throw(InputError, "(entry 2) has invalid request.headers")
+      .with.property("message")
+      .not.include("hunter2");
+    expect(lines(select(entries, { skip: ["/b"] }))).to.deep.equal(["POST /a"]);
+  });
+
+  it("has the bodies that Playwright attaches, but no file from elsewhere", () => {
+    const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-har-"));
+    const file = path.join(root, "recording/session.har");
+    const attached = (_file: string) => {
+      const one = withBody(entry("POST /a"), { text: "", params: [], _file });
+      fs.writeFileSync(
+        file,
+        harText([{ ...one, response: { status: 200, content: { size: 8, _file: "out.json" } } }]),
+      );
+      return selectRequests(readHar(file)).recording.exchanges[0];
+    };
+    try {
+      fs.mkdirSync(path.dirname(file));
+      for (const name of ["recording/in.json", "recording/out.json", "other.json"])
+        fs.writeFileSync(path.join(root, name), name);
+      const { body, reply } = attached("in.json");
+      expect([body, reply.text]).to.deep.equal(["recording/in.json", "recording/out.json"]);
+      for (const name of ["missing.json", "../other.json", path.join(root, "other.json")])
+        expect(() => attached(name), name).to.throw(InputError, 'content: "embed"');
+    } finally {
+      fs.rmSync(root, { recursive: true });
+    }
+  });
+
+  describe("by Safari", () => {
+    const at = (startedDateTime: string) => ({ startedDateTime });
+    const redirect = (line: string, status: number) =>
+      entry(
+        line,
+        { headers: { "Content-Length": line.startsWith("POST") ? "3" : "0" } },
+        { status },
+        at("1970-01-01T00:00:04Z"),
+      );
+    const target = (line: string) =>
+      withBody(entry(line, {}, {}, at("2026-01-01T10:00:04Z")), { text: "a=1" });
+    const selected = (...entries: object[]) =>
+      selectRequests(parseHar(exported("WebKit Web Inspector", [entry("GET /"), ...entries])));
+
+    it("has the body and the date of a redirected form restored", () => {
+      expect(
+        bodies(selected(redirect("POST /a", 303), redirect("GET /b", 302), target("GET /c"))),
+      ).to.deep.equal(["GET /", "POST /a a=1", "GET /b", "GET /c"]);
+      expect(bodies(selected(redirect("POST /a", 307), target("POST /b")))).to.deep.equal([
+        "GET /",
+        "POST /a a=1",
+        "POST /b a=1",
+      ]);
+      expect(bodies(selected(redirect("POST /a", 303), target("GET https://pay.example/")))).to.deep.equal([
+        "GET /",
+        "POST /a a=1",
+      ]);
+    });
+
+    it("is refused if it omits that form, whereas a proxy may record a GET with a body", () => {
+      expect(() => selected(target("GET /c"))).to.throw(
+        InputError,
+        "redirected form, which Safari has not exported",
+      );
+      expect(bodies(select([target("GET /c")]))).to.deep.equal(["GET /c a=1"]);
+    });
+  });
 });
 
 describe("the requests of a recording", () => {
@@ -131,6 +239,9 @@ describe("the requests of a recording", () => {
     expect(() => select([])).to.throw(InputError, "no request that a service answered");
     expect(() => select(Array(501).fill(entry("GET /")))).to.throw(InputError, "the limit is 500");
     const upload = entry("POST /files", { headers: { "Content-Length": "9" } });
-    expect(() => select([upload])).to.throw(InputError, "The body of POST /files (entry 1) was not exported");
+    expect(() => select([upload])).to.throw(
+      InputError,
+      "POST /files (entry 1) has a body that was not exported",
+    );
   });
 });

@@ -40,6 +40,10 @@ export function header(headers: Headers, name: string): string {
   return headerValues(headers, name)[0] ?? "";
 }
 
+export function isRead({ method }: Exchange): boolean {
+  return method === "GET" || method === "HEAD";
+}
+
 export function pathOf(target: string): string {
   return target.replace(/\?.*/s, "");
 }

@@ -1,12 +1,13 @@
 /** Reads a HAR 1.2 file as browsers export it. The file holds credentials, so no error quotes its contents. */
-import { isUtf8 } from "node:buffer";
-
 import * as fs from "node:fs";
+import * as path from "node:path";
 import { InputError } from "../../../prod/platform/process/command-fault.ts";
 import { hostMessage } from "../../../prod/platform/process/host-error.ts";
 import { fileText } from "../../text.ts";
 import type { Fields } from "../../values.ts";
-import { decoded, type Exchange, type Headers, header, replyCharsMax } from "./exchange.ts";
+import { type Exchange, type Headers, header } from "./exchange.ts";
+import { bodyMiBMax, type Exporter, objectsOf, replyText, requestBody, textOf } from "./har-bodies.ts";
+import { repairRedirects } from "./safari-redirects.ts";
 
 export interface HarEntry extends Exchange {
   /** Undefined for a URL such as `data:`, which is not requested from a server. */
@@ -14,12 +15,14 @@ export interface HarEntry extends Exchange {
   /** What the browser loaded, such as `script` or `fetch`, if it says so. */
   readonly resourceType: string;
   readonly source: "network" | "cache" | "service-worker";
-  /** Whether the request had a body that the file does not hold. */
-  readonly lacksBody: boolean;
+  /** Why it cannot be replayed, and what to do. That matters only if it is a request to the service. */
+  readonly problem: string | undefined;
 }
 
 const fileMiBMax = 256;
 const token = /^[\w!#$%&'*+.^`|~-]+$/;
+const controlCharacter = /(?![\t\x80-\x9f])\p{Cc}/u;
+const excludeIt = "Exclude it with --skip, or use a script";
 const exportAgain = "Export it again from the Network panel of the browser's developer tools.";
 
 /** @throws InputError */
@@ -36,15 +39,22 @@ export function readHar(file: string): HarEntry[] {
   } catch (error) {
     throw error instanceof InputError ? error : new InputError(hostMessage(error as Error));
   }
-  return parseHar(bytes);
+  return parseHar(bytes, path.dirname(file));
 }
 
-/** @returns the entries in the order in which they started. @throws InputError */
-export function parseHar(bytes: Uint8Array): HarEntry[] {
-  const { entries } = Object(Object(parseJson(bytes)).log);
+/**
+ * @param directory where bodies in files of their own are.
+ * @returns the entries in the order in which they started.
+ * @throws InputError
+ */
+export function parseHar(bytes: Uint8Array, directory?: string): HarEntry[] {
+  const { entries, creator } = Object(Object(parseJson(bytes)).log);
   if (!Array.isArray(entries))
     throw new InputError(`It is JSON, but not a HAR file: it has no array log.entries. ${exportAgain}`);
-  const parsed = entries.map((entry, index) => parseEntry(entry, index + 1));
+  const exporter: Exporter = { name: textOf(Object(creator).name), directory };
+  const listed = entries.map((entry, index) => parseEntry(entry, index + 1, exporter));
+  const isSafari = /webkit|safari/i.test(exporter.name) || entries.some((entry) => "_fetchType" in entry);
+  const parsed = isSafari ? repairRedirects(listed) : listed;
   if (parsed.some(({ startedMs }) => Number.isNaN(startedMs)))
     return parsed.map((entry) => ({ ...entry, startedMs: 0 }));
   return parsed.sort((a, b) => a.startedMs - b.startedMs);
@@ -67,35 +77,43 @@ function parseJson(bytes: Uint8Array): unknown {
   }
 }
 
-function parseEntry(value: unknown, entry: number): HarEntry {
+function parseEntry(value: unknown, entry: number, exporter: Exporter): HarEntry {
   const malformed = (what: string): InputError => new InputError(`Entry ${entry} ${what}. ${exportAgain}`);
   const fields: Fields = Object(value);
   const [request, response]: [Fields, Fields] = [Object(fields["request"]), Object(fields["response"])];
   const [method, address] = [textOf(request["method"]), textOf(request["url"])];
-  if (!URL.canParse(address)) throw malformed("has no absolute request.url");
-  const url = new URL(address);
+  if (!/^[a-z][a-z\d+.-]*:/i.test(address.trim())) throw malformed("has no absolute request.url");
+  // A page may ask for an invalid URL, which reaches no server.
+  const url = URL.parse(address) ?? new URL("about:invalid");
   const isNetwork = /^(http|ws)s?:$/.test(url.protocol);
   const status = Number(response["status"] ?? 0);
-  if (!Number.isInteger(status) || status > 999) throw malformed("has an invalid response.status");
-  if (isNetwork && status > 0 && !token.test(method)) throw malformed("has no valid request.method");
-  const headersOf = (part: string, message: Fields): Headers => {
-    const headers = parseHeaders(message["headers"] ?? []);
-    if (headers === undefined) throw malformed(`has invalid ${part}.headers`);
-    return headers;
-  };
   const content: Fields = Object(response["content"]);
   const posted: Fields = Object(request["postData"]);
-  const headers = withDefaults(headersOf("request", request), {
+  const headers = withDefaults(parseHeaders(request["headers"]), {
     cookie: cookiesOf(request).join("; "),
     "content-type": textOf(posted["mimeType"]),
   });
-  const { body, type } = parseBody(posted, header(headers, "content-type"));
-  const replyHeaders = withDefaults(headersOf("response", response), {
+  const { body, type } = requestBody(posted, headers, exporter);
+  const replyHeaders = withDefaults(parseHeaders(response["headers"]), {
     "set-cookie": cookiesOf(response),
     "content-type": textOf(content["mimeType"]),
     location: textOf(response["redirectURL"]),
   });
   const isCached = Boolean(fields["_fromCache"]) || /cache/i.test(textOf(fields["_fetchType"]));
+  const hadBody =
+    Number(header(headers, "content-length")) > 0 ||
+    "_file" in posted ||
+    (Number(request["bodySize"]) > 0 && !/^(GET|HEAD)$/i.test(method));
+  const problemOf = (): string | undefined => {
+    if (!Number.isInteger(status) || status > 999) return `has an invalid response.status. ${excludeIt}`;
+    if (!token.test(method)) return `has no valid request.method. ${excludeIt}`;
+    if (!Array.isArray(request["headers"] ?? []) || headers.some(([, text]) => controlCharacter.test(text)))
+      return `has invalid request.headers. ${excludeIt}`;
+    if (body.length > 0 || !hadBody) return undefined;
+    if ("_file" in posted)
+      return `has its body in a file that is not beside the recording, or that exceeds ${bodyMiBMax} MiB. Put it there, or record with Playwright's content: "embed"`;
+    return `has a body that was not exported. ${exporter.name === "Playwright" ? 'Record with content: "embed"' : excludeIt}`;
+  };
   return {
     entry,
     startedMs: Date.parse(textOf(fields["startedDateTime"])),
@@ -104,31 +122,37 @@ function parseEntry(value: unknown, entry: number): HarEntry {
     target: url.pathname + url.search,
     headers: headers.map(([name, text]) => [name, name === "content-type" ? type : text]),
     body,
-    reply: { status, headers: replyHeaders, text: replyText(content) },
+    reply: {
+      status,
+      headers: replyHeaders.filter(([, text]) => !controlCharacter.test(text)),
+      text: replyText(content, exporter),
+    },
     resourceType: url.protocol.startsWith("ws")
       ? "websocket"
       : (textOf(fields["_resourceType"]) || header(headers, "sec-fetch-dest")).toLowerCase(),
     source: isCached ? "cache" : response["_fetchedViaServiceWorker"] === true ? "service-worker" : "network",
-    lacksBody: body.length === 0 && Number(header(headers, "content-length")) > 0,
+    problem: problemOf(),
   };
 }
 
-function textOf(value: unknown): string {
-  return typeof value === "string" || typeof value === "number" ? String(value) : "";
-}
-
-function objectsOf(value: unknown): Fields[] {
-  return Array.isArray(value) ? value.map(Object) : [];
-}
-
-/** Drops the pseudo-headers of HTTP/2. Firefox joins the values of a repeated header with line breaks. */
-function parseHeaders(value: unknown): Headers | undefined {
-  const headers = objectsOf(value)
+/**
+ * Drops what is not a header: the pseudo-headers of HTTP/2, and the request line that some exporters list. Also drops
+ * a cookie that cannot be sent. Firefox joins the values of a repeated header with line breaks.
+ */
+function parseHeaders(value: unknown): Headers {
+  const usableCookies = (text: string): string =>
+    text
+      .split(";")
+      .filter((cookie) => !controlCharacter.test(cookie))
+      .join(";");
+  return objectsOf(value)
     .map(({ name, value }) => [textOf(name).trim().toLowerCase(), textOf(value)] as const)
-    .filter(([name]) => !name.startsWith(":"))
-    .flatMap(([name, text]) => text.split(/\r?\n/).map((line) => [name, line.trim()] as const));
-  const isValid = headers.every(([name, text]) => token.test(name) && !/(?![\t\x80-\x9f])\p{Cc}/u.test(text));
-  return Array.isArray(value) && isValid ? headers : undefined;
+    .filter(([name]) => token.test(name))
+    .flatMap(([name, text]) =>
+      text
+        .split(/\r?\n/)
+        .map((line) => [name, (name === "cookie" ? usableCookies(line) : line).trim()] as const),
+    );
 }
 
 /** HAR repeats some headers in fields of their own, and some programs write only those. */
@@ -140,34 +164,7 @@ function withDefaults(headers: Headers, defaults: Readonly<Record<string, string
 }
 
 function cookiesOf(message: Fields): string[] {
-  return objectsOf(message["cookies"]).map(({ name, value }) => `${textOf(name)}=${textOf(value)}`);
-}
-
-/** @returns the body, and its content type, which gains a boundary if the parts are assembled here. */
-function parseBody(posted: Fields, type: string): { body: string | Uint8Array; type: string } {
-  const [text, params] = [textOf(posted["text"]), objectsOf(posted["params"])];
-  if ((posted["encoding"] ?? posted["_encoding"]) === "base64") {
-    const bytes = Buffer.from(text, "base64");
-    return { body: isUtf8(bytes) ? bytes.toString() : new Uint8Array(bytes), type };
-  }
-  if (text !== "" || params.length === 0) return { body: text, type };
-  if (!/^multipart\//i.test(type)) {
-    // Chrome writes parameters as they were sent, and Firefox decodes them.
-    const escaped = (value: unknown): string =>
-      encodeURIComponent(decoded(Buffer.from(textOf(value)).toString()));
-    return { body: params.map(({ name, value }) => `${escaped(name)}=${escaped(value)}`).join("&"), type };
-  }
-  const boundary = "quorumlog-form-boundary";
-  const parts = params.map(({ name, value, fileName, contentType }) => {
-    const file = textOf(fileName) && `; filename="${textOf(fileName)}"`;
-    const partType = textOf(contentType) && `Content-Type: ${textOf(contentType)}\r\n`;
-    return `--${boundary}\r\nContent-Disposition: form-data; name="${textOf(name)}"${file}\r\n${partType}\r\n${textOf(value)}\r\n`;
-  });
-  return { body: `${parts.join("")}--${boundary}--\r\n`, type: `multipart/form-data; boundary=${boundary}` };
-}
-
-function replyText({ text, encoding, size }: Fields): string | undefined {
-  if (typeof text !== "string" || text === "") return Number(size) > 0 ? undefined : "";
-  if (text.length > replyCharsMax) return undefined;
-  return encoding === "base64" ? Buffer.from(text, "base64").toString() : text;
+  return objectsOf(message["cookies"])
+    .map(({ name, value }) => `${textOf(name)}=${textOf(value)}`)
+    .filter((cookie) => !controlCharacter.test(cookie));
 }

@@ -1,7 +1,8 @@
 /** Chooses the entries of a HAR file that are requests to the service. */
 import { InputError } from "../../../prod/platform/process/command-fault.ts";
-import { header, pathOf, type Recording } from "./exchange.ts";
+import { header, isRead, pathOf, type Recording } from "./exchange.ts";
 import type { HarEntry } from "./har.ts";
+import { bodyMiBMax } from "./har-bodies.ts";
 import { requestName } from "./mismatch.ts";
 
 export interface SelectionOptions {
@@ -20,7 +21,6 @@ export interface Selection {
 export type SkipReason = "otherSite" | "stream" | "preflight" | "failed" | "cached" | "asset" | "excluded";
 
 const requestsMax = 500;
-const bodyMiBMax = 8;
 const sitesShownMax = 5;
 
 const assetTypes = /^(script|style(sheet)?|image|font|media|audio|video|(text)?track|manifest|\w*worker)$/;
@@ -49,12 +49,11 @@ export function selectRequests(entries: readonly HarEntry[], options: SelectionO
       `It has ${exchanges.length} requests to the service, and the limit is ${requestsMax}. Record a shorter session, or exclude routes with --skip.`,
     );
   for (const exchange of exchanges) {
-    const fail = (problem: string): InputError =>
-      new InputError(
-        `The body of ${requestName(exchange)} ${problem}. Exclude it with --skip, or use a script.`,
-      );
-    if (exchange.lacksBody) throw fail("was not exported");
-    if (Buffer.byteLength(exchange.body) > bodyMiBMax * 2 ** 20) throw fail(`exceeds ${bodyMiBMax} MiB`);
+    const isTooLarge = Buffer.byteLength(exchange.body) > bodyMiBMax * 2 ** 20;
+    const problem = isTooLarge
+      ? `has a body of more than ${bodyMiBMax} MiB. Exclude it with --skip, or use a script`
+      : exchange.problem;
+    if (problem !== undefined) throw new InputError(`${requestName(exchange)} ${problem}.`);
   }
   return { recording: { origin, exchanges }, skipped };
 }
@@ -81,10 +80,6 @@ function skipReason(entry: HarEntry, fetched: ReadonlySet<string>): SkipReason |
     assetContent.test(content) ||
     (assetPath.test(pathOf(target)) && !(/^(fetch|xhr)$/.test(resourceType) && /json/i.test(content)));
   return isAsset && isRead(entry) ? "asset" : undefined;
-}
-
-function isRead({ method }: HarEntry): boolean {
-  return method === "GET" || method === "HEAD";
 }
 
 function chooseOrigin(entries: readonly HarEntry[], site: string | undefined): string {
