@@ -56,6 +56,7 @@ const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
   ],
   [/randomized/, "Use an RSA, P-256 or Ed25519 key. Encrypt a private key as PKCS #8 with AES-CBC."],
   [/^node:(inspector|trace_events|repl)|^(heap_utils|v8)\./, "Disable the profiler or the debugging tool."],
+  [/^locks\./, "navigator.locks is not simulated. Use a mutex in JavaScript, or a lock in the database."],
   [/^Web Storage/, "Keep the data in a Map, or in a file."],
   [/file descriptor/, "Use a port or the path of a Unix socket."],
 ];

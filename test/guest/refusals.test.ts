@@ -18,6 +18,7 @@ const features = [
   ["randomized signature", 'load("crypto").sign("sha256", Buffer.alloc(1), sim.data)'],
   ["randomized signature", 'load("crypto").createSign("sha256").update("x").sign(sim.data)'],
   ["Atomics.wait", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)"],
+  ["locks.request", 'await navigator.locks.request("a", () => {})'],
   ["crypto.setFipsCrypto", 'load("crypto").setFips(true)'],
   ["heap_utils.createHeapSnapshotStream", 'load("v8").getHeapSnapshot()'],
 ];

@@ -47,6 +47,14 @@ describe("SQLite in a simulation", () => {
       }
     });
 
+  it("has the exports, classes and methods of the real node:sqlite", async () => {
+    const { real, simulated } = await bothOutputs(`${packagesRoot}/sqlite/exports.js`, {
+      mounts: [packagesRoot],
+    });
+    expect(real).to.include("DatabaseSync");
+    expect(simulated).to.equal(real);
+  });
+
   // Source: https://sqlite.org/pragma.html#pragma_synchronous
   for (const [driver, pragmas, crash, loses] of [
     ["node:sqlite", wal, "power", "nothing"],

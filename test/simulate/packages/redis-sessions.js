@@ -11,6 +11,10 @@ export const expected = {
   afterInvalidArgument: "1",
   fromLua: ["6963200000503813", "1700000000123"],
   selectInScript: { inScript: "1", afterScript: null, afterError: null, inTransaction: null },
+  typesInScript: {
+    resp3: ["map", "set", "double", "nil", "ok", "err", "number", "pairs", "set"],
+    afterwards: "boolean",
+  },
   luaApi: { missing: [], replicates: 1, hasDistinctDraws: true },
 };
 
@@ -28,6 +32,14 @@ const findMissing = `local libraries, missing = {redis = redis, struct = struct,
     if libraries[library][name] == nil then table.insert(missing, path) end
   end
   return missing`;
+const typesInResp3 = `redis.setresp(3)
+  redis.call('hset', 'h3', 'f', 1) redis.call('sadd', 's3', 'm') redis.call('zadd', 'z3', 1.5, 'm')
+  local function kind(value) return type(value) == 'table' and next(value) or type(value) end
+  return {
+    kind(redis.call('hgetall', 'h3')), kind(redis.call('smembers', 's3')), kind(redis.call('zscore', 'z3', 'm')),
+    kind(redis.call('get', 'none')), kind(redis.call('set', 'k3', 1)), redis.pcall('incr', 'h3').err and 'err',
+    kind(redis.call('incr', 'k3')), redis.call('zrange', 'z3', 0, -1, 'withscores')[1][2].double == 1.5 and 'pairs',
+    redis.call('smembers', 's3').set.m and redis.call('hgetall', 'h3').map.f and 'set'}`;
 const draw = "return math.random(1000000000)";
 
 export default async function client({ data: address }, ioredis = import("ioredis")) {
@@ -123,8 +135,13 @@ export default async function client({ data: address }, ioredis = import("ioredi
     afterError: await redis.eval(`${select} error('failed')`, 0).catch(() => redis.get("elsewhere")),
     inTransaction: (await redis.multi().eval(select, 0).get("elsewhere").exec())[1][1],
   };
+  const typesInScript = {
+    resp3: await redis.eval(typesInResp3, 0),
+    afterwards: await redis.eval("return type(redis.call('get', 'none'))", 0),
+  };
   await redis.quit();
   return {
+    typesInScript,
     selectInScript,
     luaApi,
     messages,

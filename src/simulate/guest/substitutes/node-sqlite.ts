@@ -1,7 +1,7 @@
 /** Replaces `node:sqlite`. */
-import { backup, DatabaseSync } from "../databases/sqlite/node/database.ts";
+import { backup, Database } from "../databases/sqlite/node/database.ts";
 import { Session } from "../databases/sqlite/node/session.ts";
-import { StatementSync } from "../databases/sqlite/node/statement.ts";
+import { Statement } from "../databases/sqlite/node/statement.ts";
 
 function numbered(prefix: string, first: number, names: string): object {
   return Object.fromEntries(names.split(/\s+/).map((name, index) => [prefix + name, first + index]));
@@ -18,8 +18,25 @@ const constants: object = {
   ...numbered("SQLITE_", 0, "OK DENY IGNORE"),
   ...numbered("SQLITE_", 0, actions),
 };
-const sqlite: object = { DatabaseSync, StatementSync, Session, constants, backup };
+const sqlite: object = {
+  Database,
+  DatabaseSync: Database,
+  Statement,
+  StatementSync: Statement,
+  Session,
+  constants,
+  backup,
+};
 
 // biome-ignore lint/style/noDefaultExport: every built-in module has one.
 export default sqlite;
-export { backup, constants, DatabaseSync, Session, StatementSync, sqlite as "module.exports" };
+export {
+  backup,
+  constants,
+  Database,
+  Database as DatabaseSync,
+  Session,
+  Statement,
+  Statement as StatementSync,
+  sqlite as "module.exports",
+};

@@ -110,13 +110,24 @@ export interface Executor {
 }
 
 export interface Lua {
-  eval(script: Buffer, ...rest: unknown[]): unknown;
+  eval(script: Buffer, keys: unknown, args: unknown, context: Context, options: unknown): unknown;
+}
+
+/** What the engine of lua-redis-wasm calls. */
+export interface LuaHost {
+  redisCall(args: Buffer[]): unknown;
+  redisPcall(args: Buffer[]): unknown;
+  onSetResp?(version: number): void;
+}
+
+export interface LuaModule {
+  create(host: LuaHost): unknown;
 }
 
 export interface Core {
   readonly RedisServerState: new (options: object) => State;
   readonly ClientSession: new (options: object) => Session;
-  readonly RedisLuaRuntime: new (module: unknown) => Lua;
+  readonly RedisLuaRuntime: new (module: LuaModule) => Lua;
   readonly Resp2CommandDecoder: new () => { push(bytes: Buffer): { frames: Command[]; error?: Error } };
   readonly RedisResult: { create(value: Reply): Result; error(message: string, code: string): Result };
   readonly RedisCommandError: new (message: string) => Error & { readonly code: string };

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { FunctionSource } from "../../guest.ts";
 import { GuestRealm } from "../../process/realm.ts";
 import type { Core, Lua } from "./library-types.ts";
-import { correctScript } from "./lua-prologue.ts";
+import { createLua } from "./lua.ts";
 
 export interface Library {
   readonly core: Core;
@@ -69,11 +69,6 @@ export async function loadLibrary(
   const module = { exports: {} as Core };
   realm.compile(source)(module, require, Buffer, AbortController);
   const core = module.exports;
-  const lua = new core.RedisLuaRuntime(await require("lua-redis-wasm").load({ profile: "redis-8.0" }));
-  return {
-    core,
-    realm,
-    nowMs,
-    lua: { eval: (script, ...rest) => lua.eval(correctScript(script, random), ...rest) },
-  };
+  const lua = createLua(core, await require("lua-redis-wasm").load({ profile: "redis-8.0" }), random);
+  return { core, realm, nowMs, lua };
 }

@@ -1,7 +1,8 @@
 /**
  * The Lua engine would round the numbers in `redis.call` to 14 digits, and limit `%d` to 32 bits. The scores of
  * BullMQ's delayed jobs have 16 digits, and a time in milliseconds has 41 bits. Its `os.clock` is the real one.
- * It also lacks the members of `redis` that concern replication, debugging and ACLs.
+ * It also lacks the members of `redis` that concern replication, debugging and ACLs, and in RESP3 it returns false
+ * for a null reply.
  */
 const prologue = `local redis, string, os = redis, string, {clock = function() return 0 end} do
   local sprintf = string.format
@@ -24,15 +25,23 @@ const prologue = `local redis, string, os = redis, string, {clock = function() r
       if digits == 17 or tonumber(text) == number then return text end
     end
   end
+  local setresp, protocol = redis.setresp, 2
+  local function withNils(reply)
+    if type(reply) ~= "table" then return reply or nil end
+    for key, value in pairs(reply) do reply[key] = withNils(value) end
+    return reply
+  end
   local function exact(call)
     return function(...)
       local args, count = {...}, select("#", ...)
       for i = 1, count do if type(args[i]) == "number" then args[i] = format(args[i]) end end
+      if protocol == 3 then return withNils(call(unpack(args, 1, count))) end
       return call(unpack(args, 1, count))
     end
   end
   redis = setmetatable({
     call = exact(redis.call), pcall = exact(redis.pcall),
+    setresp = function(version) setresp(version) protocol = tonumber(version) end,
     replicate_commands = function() return true end,
     acl_check_cmd = function() return true end,
     set_repl = function() end, debug = function() end, breakpoint = function() return false end,

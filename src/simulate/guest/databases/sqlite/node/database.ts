@@ -3,7 +3,7 @@ import { openFlags } from "../c-api.ts";
 import type { Action, Connection } from "../connection.ts";
 import { type Declaration, defineAggregate, defineFunction } from "../functions.ts";
 import { connect, simulator } from "../in-process.ts";
-import { Statement } from "../statement.ts";
+import { Statement as CompiledStatement } from "../statement.ts";
 import {
   argument,
   invalidType,
@@ -15,7 +15,7 @@ import {
   sqliteError,
 } from "./checks.ts";
 import { applyChangeset, Session } from "./session.ts";
-import { StatementSync } from "./statement.ts";
+import { Statement } from "./statement.ts";
 import { SQLTagStore } from "./tag-store.ts";
 import { fromSql, parseSettings, resultToSql, type Settings } from "./values.ts";
 
@@ -63,7 +63,7 @@ function createLimits(database: object): object {
   return limits;
 }
 
-export class DatabaseSync {
+export class Database {
   readonly #connect: () => void;
   readonly #settings: Settings;
   readonly #limits = createLimits(this);
@@ -116,13 +116,13 @@ export class DatabaseSync {
     connections.delete(this);
   }
 
-  prepare(sql: unknown, options: unknown = {}): StatementSync {
+  prepare(sql: unknown, options: unknown = {}): Statement {
     const connection = requireOpen(this);
     const text = argument("sql", sql, "string");
     const settings = parseSettings(options, this.#settings);
     const { statement } = connection.prepare(text);
     if (statement === undefined) throw invalidValue("The SQL query contains no statements.");
-    return new StatementSync(statement, settings);
+    return new Statement(statement, settings);
   }
 
   exec(sql: unknown): void {
@@ -175,6 +175,11 @@ export class DatabaseSync {
     );
   }
 
+  createModule(): never {
+    requireOpen(this);
+    return simulator.refuse("SQLite virtual tables");
+  }
+
   loadExtension(): never {
     requireOpen(this);
     requireState(this.#allowsExtensions, "extension loading is not allowed");
@@ -194,7 +199,8 @@ export class DatabaseSync {
     const image = argument("buffer", buffer, "Uint8Array");
     if (image.length === 0) throw invalidValue('The "buffer" argument must not be empty.');
     const schema = option(options, "dbName", "string") ?? "main";
-    for (const dependent of connection.dependents) if (dependent instanceof Statement) dependent.close();
+    for (const dependent of connection.dependents)
+      if (dependent instanceof CompiledStatement) dependent.close();
     connection.deserialize(schema, image, false);
   }
 
@@ -219,7 +225,7 @@ export class DatabaseSync {
   }
 }
 
-makeDisposable(DatabaseSync.prototype);
+makeDisposable(Database.prototype);
 
 /** @returns the number of pages. */
 export function backup(database: unknown, destination: unknown, options: unknown = {}): Promise<number> {

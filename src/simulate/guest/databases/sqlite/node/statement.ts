@@ -1,5 +1,5 @@
 import type { SqlValue } from "../c-api.ts";
-import type { Statement } from "../statement.ts";
+import type { Statement as CompiledStatement } from "../statement.ts";
 import { argument, invalidValue, makeDisposable, nodeError, requireState } from "./checks.ts";
 import { bindArguments, fromSql, type Settings, withoutPrototype } from "./values.ts";
 
@@ -19,13 +19,13 @@ const counters = new Map(
 );
 const iteratorPrototype: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
 
-export class StatementSync {
-  readonly #statement: Statement;
+export class Statement {
+  readonly #statement: CompiledStatement;
   readonly #settings: Settings;
   #executions = 0;
   #isStepping = false;
 
-  constructor(statement: Statement, settings: Settings) {
+  constructor(statement: CompiledStatement, settings: Settings) {
     if (settings === undefined) throw nodeError("ILLEGAL_CONSTRUCTOR", "Illegal constructor", TypeError);
     this.#statement = statement;
     this.#settings = settings;
@@ -121,12 +121,12 @@ export class StatementSync {
     this.#requireIdle().close();
   }
 
-  get #compiled(): Statement {
+  get #compiled(): CompiledStatement {
     requireState(this.#statement.isOpen, "statement has been finalized");
     return this.#statement;
   }
 
-  #requireIdle(): Statement {
+  #requireIdle(): CompiledStatement {
     requireState(!this.#isStepping, "statement is already being executed");
     return this.#compiled;
   }
@@ -136,7 +136,7 @@ export class StatementSync {
     this.#settings[setting] = argument(name, isOn, "boolean");
   }
 
-  #start(args: readonly unknown[]): Statement {
+  #start(args: readonly unknown[]): CompiledStatement {
     const statement = this.#requireIdle();
     this.#executions += 1;
     statement.connection.check(statement.reset());
@@ -175,4 +175,4 @@ export class StatementSync {
   }
 }
 
-makeDisposable(StatementSync.prototype);
+makeDisposable(Statement.prototype);

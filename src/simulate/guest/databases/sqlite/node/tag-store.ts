@@ -1,15 +1,15 @@
 import { invalidType } from "./checks.ts";
-import type { StatementSync } from "./statement.ts";
+import type { Statement } from "./statement.ts";
 
 interface Database {
-  prepare(sql: string): StatementSync;
+  prepare(sql: string): Statement;
 }
 
 /** Runs tagged templates, and keeps the statements that were used last. */
 export class SQLTagStore {
   readonly db: Database;
   readonly capacity: number;
-  readonly #statements = new Map<string, StatementSync>();
+  readonly #statements = new Map<string, Statement>();
   readonly #currentConnection: () => object;
   #connection: object;
 
@@ -45,7 +45,7 @@ export class SQLTagStore {
     this.#statements.clear();
   }
 
-  #prepare(parts: unknown): StatementSync {
+  #prepare(parts: unknown): Statement {
     if (this.#connection !== this.#currentConnection()) this.clear();
     this.#connection = this.#currentConnection();
     if (!Array.isArray(parts))
