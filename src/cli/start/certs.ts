@@ -239,7 +239,7 @@ function report(made: readonly Credential[], peers: string): string {
   const where = peers === defaultPeers ? "" : ` --peers "${peers}"`;
   if (client !== undefined)
     lines.push(
-      `For a client:\n  quorumlog log status${where} --tls-ca ${ca?.certificate} --tls-cert ${client.certificate} --tls-key ${client.key}`,
+      `For a client of these nodes, if they are log nodes:\n  quorumlog log status${where} --tls-ca ${ca?.certificate} --tls-cert ${client.certificate} --tls-key ${client.key}`,
     );
   return `${lines.join("\n")}\n`;
 }
