@@ -65,4 +65,16 @@ describe("a wrong store time", () => {
       { numRuns: 25 },
     );
   });
+
+  it("does not fail a search by time in a queue with a message that was carried forward", () => {
+    const broker = new InProcessBroker();
+    broker.send("t", "unfinished");
+    broker.expireAll("age");
+    expect(broker.state.queue("t", 0).copies).not.to.be.empty;
+    const start = Math.floor(broker.clock.wall() / 1_000);
+    for (const delayMs of [100, dayMs, 300, 400, 500, 600])
+      broker.store(messageEntry({ ...message, storedAt: start + delayMs, properties: "" }, {}));
+    const search = { topic: "t", queueId: "0", timestamp: String(start + 100) };
+    expect(broker.ask(requests.searchOffsetByTime, search).fields["offset"]).to.equal("1");
+  });
 });

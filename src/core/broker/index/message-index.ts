@@ -58,6 +58,9 @@ const incomplete = (): LogError =>
 export const isIncomplete = (error: unknown): error is LogError =>
   error instanceof LogError && error.code === "unavailable";
 
+/** The messages of a queue from one to another. */
+type QueuePart = Pick<Queue, "oldest" | "newest">;
+
 const locatedAt = (records: Float64Array, at: number): Located => ({
   commitLogOffset: records[at + queueFields.commitLogOffset] as number,
   storedAt: records[at + queueFields.storedAt] as number,
@@ -198,21 +201,28 @@ export class MessageIndex {
 
   /**
    * A queue's first message with at least this store time or commit log offset; undefined if there is none. Store
-   * times must ascend: `offsetAtTime` searches any queue.
+   * times must ascend in the part that is searched: `offsetAtTime` searches any queue.
    */
-  firstWith(queue: Queue, field: "storedAt" | "commitLogOffset", value: number): Task<Located | undefined> {
-    return this.query(() => this.findFirst(queue, field, value));
-  }
-
-  private *findFirst(
+  firstWith(
     queue: Queue,
     field: "storedAt" | "commitLogOffset",
     value: number,
+    part: QueuePart = queue,
   ): Task<Located | undefined> {
+    return this.query(() => this.findFirst(queue, field, value, part));
+  }
+
+  private *findFirst(
+    whole: Queue,
+    field: "storedAt" | "commitLogOffset",
+    value: number,
+    part: QueuePart,
+  ): Task<Located | undefined> {
+    const queue = { ...whole, ...part };
     if (queue.first === queue.end || queue.newest[field] < value) return undefined;
     // A message that has been carried forward may have only its copy's record.
     if (queue.copies.length > 0 && (field === "storedAt" || value < this.state.expired))
-      return yield* this.bisect(queue, field, value);
+      return yield* this.bisect(whole, field, value, part);
     const from = Math.max(queue.oldest.commitLogOffset, field === "storedAt" ? 0 : value);
     const [gap] = this.state.index.gaps({ from, to: queue.newest.commitLogOffset });
     const found: Located[] = [];
@@ -231,15 +241,15 @@ export class MessageIndex {
     queue: Queue,
     field: "storedAt" | "commitLogOffset",
     value: number,
+    { oldest, newest }: QueuePart,
   ): Task<Located | undefined> {
     let found: Located | undefined;
     for (let [low, high] = [queue.first, queue.end]; low < high;) {
       const middle = Math.floor((low + high) / 2);
       const entry = (yield* this.readPart(queue, middle, middle + 1))[0] as Located;
-      // The caller may have narrowed the queue to a part in which the times ascend.
       const isBelow =
-        entry.commitLogOffset < queue.oldest.commitLogOffset ||
-        (entry.commitLogOffset <= queue.newest.commitLogOffset && entry[field] < value);
+        entry.commitLogOffset < oldest.commitLogOffset ||
+        (entry.commitLogOffset <= newest.commitLogOffset && entry[field] < value);
       if (isBelow) low = middle + 1;
       else [found, high] = [entry, middle];
     }

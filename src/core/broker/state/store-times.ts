@@ -27,7 +27,7 @@ export function* offsetAtTime(
       previous.earliest = Math.min(previous.earliest, oldest.storedAt);
       continue;
     }
-    const found = yield* index.firstWith({ ...queue, oldest, newest }, "storedAt", time);
+    const found = yield* index.firstWith(queue, "storedAt", time, { oldest, newest });
     if (found !== undefined) blocks.push({ offset: found.offset, earliest: found.storedAt });
   }
   if (blocks.length === 0 || queue.newest.storedAt < time) blocks.push({ offset: queue.end, earliest: now });
