@@ -101,10 +101,11 @@ describe("offset tables", () => {
     );
   });
 
-  it("make an isolated entry cost its record and one page", () => {
+  it("make an isolated entry cost its record and one block of pages", () => {
     const log = written();
     const one = (index: number) => cost(log.disk, () => expect(log.read(index, 1).entries).to.have.length(1));
-    expect(one(4_000)).to.deep.equal({ reads: 2, bytes: 1_024 + 100 });
+    expect(one(4_000)).to.deep.equal({ reads: 2, bytes: 16 * 1_024 + 100 });
+    expect(one(3_870), "on an earlier page of that block").to.deep.equal({ reads: 1, bytes: 100 });
     expect(one(8_100), "in the active segment").to.deep.equal({ reads: 1, bytes: 100 });
   });
 
@@ -161,7 +162,7 @@ describe("offset tables", () => {
     expect(log.corruptRanges).to.deep.equal([{ first: 7, last: 7 }]);
     expect(log.repair(entries.slice(7, 8))).to.equal(true);
     expect(records(readMany(log, [6, 7, 8]))).to.deep.equal(expected);
-    expect(cost(log.disk, () => readMany(log, [2_000])).bytes).to.equal(1_024 + 100);
+    expect(cost(log.disk, () => readMany(log, [2_000])).bytes).to.equal(16 * 1_024 + 100);
   });
 
   it("are not rebuilt after a failed truncation, whose entries would seem to be corrupt", () => {
