@@ -28,6 +28,7 @@ const prodLayers = [
   "clients/ledgers",
   "clients/streams",
   "clients/queues",
+  "entry-points",
   "runtime/metrics",
   "runtime/status",
   "runtime/config",

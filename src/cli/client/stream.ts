@@ -6,7 +6,7 @@ import { checkNewName } from "../../core/stream/stream-name.ts";
 import { optionsOf } from "../../prod/clients/common/cluster-access.ts";
 import { commandAccess } from "../../prod/clients/common/command-access.ts";
 import { StreamClient } from "../../prod/clients/streams/stream-client.ts";
-import { formatDlsn, parseDlsn } from "../../prod/index.ts";
+import { formatDlsn, parseDlsn } from "../../prod/clients/streams/stream-input.ts";
 import { CommandFault, commandFaultOf } from "../../prod/platform/process/command-fault.ts";
 import { escapeControls } from "../../prod/platform/process/escape-controls.ts";
 import {
