@@ -83,12 +83,17 @@ interface Command {
   readonly args: readonly string[];
 }
 
+/** As `commandWith`, for a comparison of systems, which has further options. */
+export function command(own: Command, run: (options: Options) => Promise<number>): Promise<number> {
+  return commandWith({ ...own, usage: `${own.usage}\n${commonUsage}` }, run);
+}
+
 /** Handles `--help` and invalid options. @returns the exit code. */
-export async function command(
+export async function commandWith(
   { name, usage: own, args }: Command,
   run: (options: Options) => Promise<number>,
 ): Promise<number> {
-  const usage = `Usage: npm run bench -- ${name} [options]\n\n${own}\n${commonUsage}\n`;
+  const usage = `Usage: npm run bench -- ${name} [options]\n\n${own}\n`;
   if (args.includes("--help") || args.includes("-h")) {
     process.stdout.write(usage);
     return 0;
