@@ -3,9 +3,9 @@ import { redisStore } from "./jobs/stores.ts";
 import { natsUsage } from "./peers/nats.ts";
 import { bullMq } from "./queue/bullmq.ts";
 import { jetStreamQueue } from "./queue/jetstream.ts";
+import { idlePauseMs } from "./queue/job-queue.ts";
 import { quorumlogQueue } from "./queue/quorumlog.ts";
 
-const idlePauseMs = 20;
 const usage = `Sends jobs to a worker whose handler does nothing: with QueueClient on three brokers, with BullMQ on one Redis server, and
 with a work queue on three NATS JetStream servers. A latency is the time from a send until the job's handler starts. It is
 also measured on an idle queue, with one job at a time and pauses of ${idlePauseMs} ms. It takes up to four minutes.

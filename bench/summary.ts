@@ -13,8 +13,8 @@ import { rows } from "./summary/rows.ts";
 import { summaryMarkdown, summaryText } from "./summary/tables.ts";
 
 const ids = [...new Set(rows.map(({ id }) => id))];
-const usage = `Compares the log, the metadata servers, ledgers, streams and brokers with their peers, by writing and reading records of
-1 KiB. It takes up to fifteen minutes. A peer that is not installed is skipped.
+const usage = `Compares the log, the metadata servers, ledgers, streams, brokers and jobs with their peers, by writing and reading
+records of 1 KiB. It takes up to thirty minutes. A peer that is not installed is skipped.
 
   --only ROW,ROW     any of ${ids.join(", ")}
   --from FILE        read the result that --json printed earlier, instead of measuring

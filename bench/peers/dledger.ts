@@ -6,7 +6,7 @@ import { JavaProcesses } from "./java-processes.ts";
 const group = "bench";
 
 /**
- * Three processes of DLedger with its default settings, and its own Java client.
+ * Three processes of DLedger, which replicate in batches, and its own Java client.
  * @param sources the folder with `DledgerNode.java`, `DledgerLoad.java` and the Maven project that fetches DLedger.
  */
 export function dledger(sources = "bench/peers/dledger"): System {
@@ -18,6 +18,6 @@ export function dledger(sources = "bench/peers/dledger"): System {
       java.startServer(`n${at}`, ["-Xmx512m", "DledgerNode", group, `n${at}`, peers, directory]);
     return java.startClient("dledger", ["-Xmx1g", "DledgerLoad", group, peers]);
   };
-  const note = "before it is synced";
+  const note = "before it is synced; enableBatchPush=true";
   return { name: "DLedger", note, warmUp: "jvm", isBusyWhenIdle: true, missing: missingJava, start };
 }

@@ -3,6 +3,8 @@ import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
 
 export const queueName = "jobs";
+/** Between the jobs of an idle queue. */
+export const idlePauseMs = 20;
 const stallMsMax = 30_000;
 
 /** The worker of a queue. Its handler does no work, and each job is acknowledged after it. */

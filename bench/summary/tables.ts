@@ -11,7 +11,7 @@ const numericColumns = new Set([1, 3, 4, 6, 7]);
 /** The peer with its version, such as "JetStream 2.15.3, synced". */
 export function peerOf({ row, theirs }: Line): string {
   const name = row.peer?.name ?? "";
-  return theirs === undefined ? name : name.replace(/(?=,| as |$)/, ` ${theirs.version}`);
+  return theirs === undefined ? name : name.replace(/(?=,| as | in |$)/, ` ${theirs.version}`);
 }
 
 /** Empty for lines that the number of requests in flight does not describe. */
@@ -24,7 +24,9 @@ export function resultOf({ row, ours, theirs, ratio }: Line): string {
     case "ratio":
       return ratio === undefined ? "not measured" : `${ratio.toFixed(2)}×`;
     case "latency":
-      return `p50 ${figure(ours.p50Ms)} ms, p99 ${figure(ours.p99Ms)} ms`;
+      return theirs === undefined
+        ? `p50 ${figure(ours.p50Ms)} ms, p99 ${figure(ours.p99Ms)} ms`
+        : `p50 ${figure(ours.p50Ms)} / ${figure(theirs.p50Ms)} ms`;
     case "ready":
       return [ours.readyMs, theirs?.readyMs]
         .map((ms) => (ms === undefined ? "not measured" : `${(ms / 1_000).toFixed(1)} s`))
@@ -54,10 +56,11 @@ function cellsOf(line: Line): string[] {
   ];
 }
 
-function legendOf(rows: readonly (readonly string[])[]): string[] {
-  const isUnsteady = rows.some((row) => row.some((text) => text.endsWith("†")));
+function legendOf(lines: readonly Line[]): string[] {
+  const isUnsteady = lines.some((line) => cellsOf(line).some((text) => text.endsWith("†")));
   return [
     "A result is quorumlog's rate as a multiple of the peer's. Pairs are quorumlog / peer. CPU time is per operation, over all servers and the client.",
+    ...new Set(lines.flatMap(({ row, theirs }) => (theirs && row.caveat) ?? [])),
     ...(isUnsteady ? ["† The warm-up reached its time limit before the rate was steady."] : []),
   ];
 }
@@ -76,7 +79,7 @@ export function summaryText(report: Report, lines: readonly Line[]): string {
     "",
     ...summary,
     "",
-    ...legendOf(rows),
+    ...legendOf(lines),
     ...problemsOf(report),
   ];
   return `${all.join("\n")}\n`;
@@ -86,5 +89,5 @@ export function summaryMarkdown(report: Report, lines: readonly Line[]): string 
   const rows = lines.map(cellsOf);
   const rule = head.map((_, column) => (numericColumns.has(column) ? "--:" : "---"));
   const body = [head, rule, ...rows].map((row) => `| ${row.join(" | ")} |`);
-  return `${[...body, "", ...legendOf(rows), machineOf(report), ...problemsOf(report)].join("\n")}\n`;
+  return `${[...body, "", ...legendOf(lines), machineOf(report), ...problemsOf(report)].join("\n")}\n`;
 }

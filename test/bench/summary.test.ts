@@ -23,6 +23,7 @@ describe("bench: summary", () => {
     const table = tableOf(
       cell("quorumlog brokers", "broker send", 256, 100),
       cell("quorumlog, plain log", "broker send", 256, 400),
+      cell("RocketMQ in DLedger mode", "broker send", 256, 50),
       cell("quorumlog log", "read", 1, 600),
       cell("quorumlog log, no copy", "read", 1, 1_200),
       cell("quorumlog topic", "read", 1, 150),
@@ -30,10 +31,24 @@ describe("bench: summary", () => {
     );
     expect(table).to.deep.equal([
       "| broker send | 256 | quorumlog 1.2, plain log | 100 | 400 | 0.25× | 2 / 2 | 6,000 / 1,500 |",
+      "| broker send | 256 | RocketMQ 1.2 in DLedger mode | 100 | 50 | 2.00× | 2 / 2 | 6,000 / 12,000 |",
       "| log read |  | JetStream 1.2 as shipped | 600 | 300 | 2.00× |  | 1,000 / 2,000 |",
       "| log read, no copy |  | JetStream 1.2 as shipped | 1,200 | 300 | 4.00× |  | 500 / 2,000 |",
       "| topic read |  | JetStream 1.2 as shipped | 150 | 300 | 0.50× |  | 4,000 / 2,000 |",
     ]);
+  });
+
+  it("says how a peer's work differs, and shows both delays of an idle queue", () => {
+    const cells = [
+      cell("quorumlog", "stream write", 500, 100),
+      cell("DistributedLog", "stream write", 500, 200),
+      cell("quorumlog", "idle job", 1, 10),
+      cell("JetStream, synced", "idle job", 1, 10, { p50Ms: 3 }),
+    ];
+    expect(summaryMarkdown({ cells, disks: [], skipped: [], failed: [] }, linesOf(rows, cells)))
+      .to.include("pass through a write proxy")
+      .and.include("| p50 2 / 3 ms |")
+      .and.not.include("DLedger acknowledges");
   });
 
   it("shows both times to ready after the cold row", () => {
