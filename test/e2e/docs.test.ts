@@ -100,6 +100,7 @@ const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run bench -- jobs$/, `${oneTurn} --concurrency 10`],
   [/^npm run bench -- jobs-backlog$/, " --jobs 1000 --alone"],
   [/^npm run bench -- events$/, " --events 100"],
+  [/^npm run bench -- wide$/, " --only locks --percent 2 --rounds 1"],
   [/^npm run bench -- sim$/, " --short"],
   [/^npm run bench -- simulate /, " --rounds 1 --short"],
   [/^npm run soak -- fuzz( --short --json)?$/, " --short --inputs 200 --decoder peer-list"],
