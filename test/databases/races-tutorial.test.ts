@@ -20,9 +20,13 @@ describe("the tutorial on races @slow", function () {
       const side = (sign) => diff.replace(/^(.)(.*\n)/gm, (_, first, line) => (first === sign ? line : ""));
       files["shop.js"] = files["shop.js"].replace(side("-"), () => side("+"));
     }
+    return runTest(files, "shop.test.js");
+  }
+
+  function runTest(files, test: string) {
     const cwd = createProject({ ...files, "package.json": '{ "type": "module" }' });
     fs.symlinkSync(path.join(projectRoot, "node_modules/pg"), path.join(cwd, "node_modules/pg"));
-    const args = ["--test", "--test-reporter=spec", "shop.test.js"];
+    const args = ["--test", "--test-reporter=spec", test];
     const result = spawnSync(process.execPath, args, { cwd, encoding: "utf8" });
     fs.rmSync(cwd, { recursive: true });
     return result;
@@ -42,5 +46,14 @@ describe("the tutorial on races @slow", function () {
     const { status, stdout } = runShop(blocks("diff"));
     expectExcerpt(stdout, blocks("text")[1]);
     expect(status).to.equal(0);
+  });
+
+  it("finds the race between a request and a job", () => {
+    const page = "docs/simulate/races-background.md";
+    const texts = codeBlocks(page, "(?:sql|js)");
+    const files = ["schema.sql", "app.js", "worker.js", "jobs.test.js"].map((name, i) => [name, texts[i]]);
+    const { status, stdout } = runTest(Object.fromEntries(files), "jobs.test.js");
+    expectExcerpt(stdout, codeBlocks(page, "text")[0]);
+    expect(status).to.equal(1);
   });
 });

@@ -80,6 +80,7 @@ const runElsewhere = [
   "docs/simulate/databases.md", // the tests of each database in test/simulate
   "docs/simulate/tutorial.md", // test/databases/postgres-tutorial.test.ts
   "docs/simulate/races.md", // test/databases/races-tutorial.test.ts
+  "docs/simulate/races-background.md", // test/databases/races-tutorial.test.ts
   "docs/simulate/races-command.md", // test/simulate/races-command.test.ts
   "docs/operate/migrate.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];

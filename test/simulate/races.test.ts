@@ -35,10 +35,10 @@ describe("findRaces on PostgreSQL", () => {
       "data POST /bug/buy: stock",
       "data POST /bug/remind: reminders",
       "data POST /bug/fill-3 with POST /bug/fill-4: shelves",
-      "response POST /bug/refresh: tokens",
+      "success POST /bug/refresh: tokens",
       "error POST /bug/pay-1-2 with POST /bug/pay-2-1: error",
     ]);
-    expect(summary.findings.map(({ kind }) => kind).slice(3)).to.deep.equal(["data", "response", "error"]);
+    expect(summary.findings.map(({ kind }) => kind).slice(3)).to.deep.equal(["data", "success", "error"]);
     expect(summary.masked).to.include.members(["receipts.epoch"]);
     expect(summary.pairs).to.deep.include({ notJudged: [], remaining: 0 });
     // Each call in a test has a page of its own.
@@ -103,15 +103,15 @@ describe("findRaces on SQLite, Redis and memory", () => {
   });
 
   it("warns that it has not observed the request that opened the database", async () => {
-    const { warnings } = await run(["/signup/ann", "/like-atomically"]);
-    expect(warnings).to.have.length(1);
-    expect(warnings[0]).to.include("POST /signup/ann (request 1) may not have been searched");
+    const { unsearched, warnings } = await run(["/signup/ann", "/like-atomically"]);
+    expect(unsearched[0]).to.equal("POST /signup/ann (request 1)");
+    expect(warnings[0]).to.include("opened its database");
   });
 
   it("compares a column that a request has added to a SQLite table", async () => {
     const summary = await run(["/open", "/migrate", "/use"]);
     expect(namesOf(summary), summary.report).to.deep.equal(["data POST /use: tickets"]);
-    expect(summary.warnings.join()).to.include("POST /migrate (request 2) may not have been searched");
+    expect(summary.unsearched).to.include("POST /migrate (request 2)");
     expect((await run(["/open", "/ticket", "/migrate"])).error).to.include("changes the columns of tickets");
   });
 

@@ -85,6 +85,7 @@ export interface RacePlan {
   readonly only: string | undefined;
   /** The real time after which no further pair starts. */
   readonly budgetMs: number | undefined;
+  readonly crashes: boolean;
 }
 
 /** The result so far. Its findings are sent only when they have changed. */

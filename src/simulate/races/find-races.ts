@@ -9,7 +9,7 @@ import { fieldsOf } from "../values.ts";
 import type { FindRacesOptions, RaceSummary } from "./options.ts";
 import { searchRaces } from "./search.ts";
 
-/** A search has found a race that `accept` does not name, or has tested nothing. Its message is the report. */
+/** A search has found a race that `accept` does not name, or is incomplete. Its message is the report. */
 export class RaceError extends Error {
   readonly #summary: RaceSummary;
 
@@ -33,7 +33,7 @@ export class RaceError extends Error {
 /**
  * Runs a sequential script against a service, then runs pairs of its requests concurrently, and reports each
  * outcome that no serial order gives. See docs/simulate/races.md.
- * @throws RaceError for a race, or if nothing was tested. SimulationError if the service or the script fails by
+ * @throws RaceError for a race, or if pairs were not judged or not reached. SimulationError if the service or the script fails by
  * itself. TypeError for an invalid option.
  */
 export async function findRaces<Data = undefined, Prepared = unknown>(

@@ -2,7 +2,7 @@ import { type Config, parseOptions } from "../config.ts";
 import { requestedBudgetMs } from "../environment.ts";
 import type { RaceResult } from "../guest/races/results.ts";
 import type { SimulateOptions } from "../options.ts";
-import { checkedString, fieldsOf, listOf, secondsOf } from "../values.ts";
+import { checkedString, fieldsOf, flagOf, listOf, secondsOf } from "../values.ts";
 
 /** The options of `findRaces`. `client` is a script that sends the requests of a happy path, one after the other. */
 export interface FindRacesOptions<Data = undefined, Prepared = unknown>
@@ -23,8 +23,13 @@ export interface FindRacesOptions<Data = undefined, Prepared = unknown>
   > {
   /** Tables and columns that are not compared, such as `audit_log` or `*.attempts`. */
   readonly ignore?: readonly string[];
-  /** The names of known findings, which are listed but fail no test. */
+  /**
+   * The names of known findings, which are listed but fail no test. `unjudged pairs` and `unreached pairs` accept a
+   * search that could not judge some pairs, or that ran out of time.
+   */
   readonly accept?: readonly string[];
+  /** Also kills the service after each write and call, restarts it, and repeats the request or the job. Default: false. */
+  readonly crashes?: boolean;
   /** Looks only for the finding with this name. */
   readonly only?: string;
   /** The real time after which no further pair is tried. Default: no limit. */
@@ -35,9 +40,14 @@ export interface FindRacesOptions<Data = undefined, Prepared = unknown>
 export interface RaceSummary extends RaceResult {
   /** The findings that `accept` names. They are not among `findings`. */
   readonly accepted: RaceResult["findings"];
+  /** Why the search fails the test although it has found no race: `unjudged pairs` or `unreached pairs`, unless accepted. */
+  readonly incomplete: readonly string[];
   /** The path of the HTML report, if one was written. */
   readonly page?: string;
 }
+
+/** What `accept` names besides findings. */
+export const tolerances = { unjudged: "unjudged pairs", unreached: "unreached pairs" } as const;
 
 /** Here, `accept` names findings. */
 export type RaceConfig = Config;
@@ -46,18 +56,19 @@ const sharedKeys: readonly (keyof FindRacesOptions & keyof SimulateOptions)[] = 
   ...(["hosts", "setup", "client", "data", "env", "alias", "seed", "timeoutSeconds"] as const),
   ...(["watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "signal", "name"] as const),
 ];
-const ownKeys: readonly (keyof FindRacesOptions)[] = ["ignore", "accept", "only", "budgetSeconds"];
+const ownKeys: readonly (keyof FindRacesOptions)[] = ["ignore", "accept", "only", "crashes", "budgetSeconds"];
 const daySeconds = 86_400;
 
 /** @param file the file that holds the options. @throws OptionError for the first invalid option. */
 export async function parseRaceOptions(value: unknown, file: string): Promise<RaceConfig> {
   const fields = fieldsOf("the options of findRaces", value, [...sharedKeys, ...ownKeys]);
-  const { ignore = [], accept = [], only, budgetSeconds, ...shared } = fields;
+  const { ignore = [], accept = [], only, crashes = false, budgetSeconds, ...shared } = fields;
   const ownBudgetMs =
     budgetSeconds === undefined ? undefined : secondsOf("budgetSeconds", budgetSeconds, daySeconds) / 1_000;
   const races = {
     ignore: listOf("ignore", ignore, checkedString),
     only: only === undefined ? undefined : checkedString("only", only),
+    crashes: flagOf("crashes", crashes),
     budgetMs: requestedBudgetMs() ?? ownBudgetMs,
   };
   const accepted = listOf("accept", accept, checkedString);

@@ -8,6 +8,7 @@ import {
   explanations,
   failureOf,
   headline,
+  markOf,
   outcomeLines,
   recurrenceLines,
   requestLines,
@@ -43,8 +44,10 @@ ${findings.map((finding, i) => section(finding, i + 1, origin.command(finding.na
 
 function section(finding: RaceFinding, number: number, command: string): string {
   const { kind, steps, remedy } = finding;
-  const rows = steps.map(({ side, text: sent, result, isStale }) => {
-    const cell = `<td${isStale ? ' class="stale"' : ""}>${text(sent)}${result === "" ? "" : `<span>→ ${text(result)}</span>`}${isStale ? "<b>stale read</b>" : ""}</td>`;
+  const rows = steps.map((step) => {
+    const { side, text: sent, result } = step;
+    const mark = markOf(step);
+    const cell = `<td${mark === "" ? "" : ' class="stale"'}>${text(sent)}${result === "" ? "" : `<span>→ ${text(result)}</span>`}${mark === "" ? "" : `<b>${mark}</b>`}</td>`;
     return `<tr>${side === "A" ? `${cell}<td></td>` : `<td></td>${cell}`}</tr>`;
   });
   return `<section id="finding-${number}"><h2>${text(titleOf(finding))}</h2><p>${explanations[kind]}</p>

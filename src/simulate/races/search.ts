@@ -12,7 +12,7 @@ import { report } from "../report.ts";
 import { SimulationError } from "../simulation-error.ts";
 import { printable } from "../text.ts";
 import { isFailed, runTrial, type Trial } from "../trial.ts";
-import { parseRaceOptions, type RaceConfig, type RaceSummary } from "./options.ts";
+import { parseRaceOptions, type RaceConfig, type RaceSummary, tolerances } from "./options.ts";
 import { racesPage } from "./page.ts";
 import { failureOf, isNote, racesText } from "./report.ts";
 
@@ -51,14 +51,22 @@ export async function searchRaces(options: unknown, origin: RaceOrigin): Promise
   const isAccepted = (finding: RaceFinding): boolean => hasName(finding, config.accept);
   const isComplete = result.pairs.remaining === 0 && result.error === undefined && only === undefined;
   const unused = config.accept.filter(
-    (name) => isComplete && !result.findings.some((finding) => hasName(finding, [name])),
+    (name) =>
+      isComplete &&
+      !Object.values<string>(tolerances).includes(name) &&
+      !result.findings.some((finding) => hasName(finding, [name])),
   );
+  const incomplete = [
+    ...(result.pairs.notJudged.length > 0 ? [tolerances.unjudged] : []),
+    ...(result.pairs.remaining > 0 && only === undefined ? [tolerances.unreached] : []),
+  ].filter((name) => !config.accept.includes(name));
   const isReplayOpen = only !== undefined && result.pairs.remaining > 0 && result.findings.length === 0;
   let summary: RaceSummary = {
     ...(isReplayOpen && { error: "It has not tried all pairs that can show this finding." }),
     ...result,
     findings: result.findings.filter((finding) => !isAccepted(finding)),
     accepted: result.findings.filter(isAccepted),
+    incomplete,
     warnings: [
       ...result.warnings,
       ...(only === undefined ? [] : [`Only ${JSON.stringify(only)} was looked for.`]),

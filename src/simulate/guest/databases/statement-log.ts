@@ -19,7 +19,7 @@ export class StatementLog {
   readonly connection: string;
   private readonly timeline: Timeline;
   readonly host: string;
-  private readonly to: string;
+  readonly to: string;
 
   /** @param to a database host, or the name of a database file. */
   constructor(

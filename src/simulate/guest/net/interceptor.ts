@@ -9,6 +9,16 @@ export interface StreamEnd {
   readonly dialledPort: number | undefined;
 }
 
+/** A statement or a Redis command that a server has received. */
+export interface ReceivedStatement {
+  readonly host: string;
+  readonly to: string;
+  /** Its name in the statement log. */
+  readonly connection: string;
+  readonly text: string;
+  readonly values: readonly unknown[];
+}
+
 /** A method that returns true must call `release` later, between two turns. It is not called again until then. */
 export interface Interceptor {
   /**
@@ -18,6 +28,11 @@ export interface Interceptor {
   holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean;
   /** These bytes have arrived, and the process is about to see them. */
   holdsRead(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean;
+  /**
+   * A server is about to execute it, or to serve it after it has blocked. Later statements of its connection wait too.
+   * If the connection ends first, it is never executed.
+   */
+  holdsStatement(statement: ReceivedStatement, release: () => void): boolean;
   /** PostgreSQL is about to commit for this connection of the statement log. */
   holdsCommit(connection: string, release: () => void): boolean;
 }

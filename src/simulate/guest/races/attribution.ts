@@ -1,7 +1,7 @@
-/** Decides which of two requests that are both running has sent a step. Only reports depend on it. */
+/** Decides which of two sides that are both running has sent a step. Only reports depend on it. */
 import type { Micros } from "../../../core/base/units.ts";
 import type { Trace } from "./points.ts";
-import { connectionOf, type Side, type Step } from "./steps.ts";
+import type { Side, Step } from "./steps.ts";
 
 export interface Candidate {
   readonly side: Side;
@@ -16,7 +16,7 @@ export function likelySide(
   earlier: readonly Step[],
   candidates: readonly Candidate[],
 ): Side | undefined {
-  const onConnection = earlier.filter((one) => connectionOf(one) === connectionOf(step));
+  const onConnection = earlier.filter((one) => one.connection === step.connection);
   const control = onConnection.findLast((one) => one.control !== undefined);
   if (step.kind === "postgres" && control?.control === "begin" && control.by !== undefined) return control.by;
   // Requests that share their code send statements of the same shapes, but often with different values.

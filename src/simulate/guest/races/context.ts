@@ -1,10 +1,11 @@
 import type { ClientMachine } from "../run/client.ts";
 import type { RunState } from "../run/run-state.ts";
+import type { Background } from "./background.ts";
 import type { Data } from "./data.ts";
 import type { Gate } from "./gate.ts";
 import type { Secrets } from "./secrets.ts";
 import type { Service } from "./service.ts";
-import type { StepLog } from "./steps.ts";
+import type { StepLog } from "./step-log.ts";
 
 /** What the parts of a search share. */
 export interface Context {
@@ -14,6 +15,7 @@ export interface Context {
   readonly data: Data;
   readonly gate: Gate;
   readonly log: StepLog;
+  readonly background: Background;
   readonly secrets: Secrets;
   /** How processes of the service have exited during the present run of a pair. */
   readonly exits: string[];

@@ -6,6 +6,7 @@ import type { Connection } from "../databases/sqlite/connection.ts";
 import type { Guest } from "../guest.ts";
 import type { RunState } from "../run/run-state.ts";
 import type { Supervisor } from "../run/supervisor.ts";
+import type { Queues } from "./queues.ts";
 import { type Ask, PostgresStore } from "./stores/postgres.ts";
 import { RedisStore } from "./stores/redis.ts";
 import { SqliteStore } from "./stores/sqlite.ts";
@@ -13,6 +14,10 @@ import { SqliteAccess } from "./stores/sqlite-access.ts";
 import { StandInStore } from "./stores/stand-in.ts";
 import type { Changes, Item, Row, Store } from "./stores/store.ts";
 import type { Task } from "./task.ts";
+import { type Span, wallMs } from "./times.ts";
+
+/** The rows that a run has changed. Of a queue, it has only the jobs that have not completed. */
+export interface RowChanges extends Changes<Row>, Span {}
 
 interface Counted {
   readonly store: Store;
@@ -119,6 +124,16 @@ export class Data {
         }
     }
     return new Map(this.current);
+  }
+
+  *changesSince(base: State, startedAt: Micros, queues: Queues): Task<RowChanges> {
+    const { removed, added } = changedRows(base, yield* this.capture());
+    return {
+      removed: queues.withoutBookkeeping(removed),
+      added: queues.withoutBookkeeping(added),
+      startedAt: wallMs(startedAt),
+      endedAt: wallMs(this.run.now),
+    };
   }
 
   *restore(target: State): Task {

@@ -1,5 +1,6 @@
 /** Says in words how the data of one run differs from that of another. */
-import { type Cell, type Effect, generated, type MaskedRow, someTime, without } from "./effects.ts";
+import { type Cell, type Effect, generated, type MaskedRow, without } from "./effects.ts";
+import { someTime } from "./times.ts";
 
 const linesMax = 8;
 const rowsMax = 200;

@@ -1,6 +1,8 @@
 /** Makes the changes of runs comparable, by masking the values that differ between equal runs. */
+import type { RowChanges } from "./data.ts";
 import { isId } from "./names.ts";
 import type { Changes, Row } from "./stores/store.ts";
+import { someTime, Times, timeLike } from "./times.ts";
 
 /** A column or a path in a JSON column, and its value as JSON. */
 export type Cell = readonly [path: string, value: string];
@@ -21,14 +23,11 @@ export type Effect = readonly MaskedRow[];
 export type Exclusion = (table: string, path?: string) => boolean;
 
 export const generated = "<generated>";
-export const someTime = "<time>";
 const depthMax = 8;
-/** A date, or the seconds or milliseconds since 1970. */
-const timeLike = /^"\d{4}-\d\d-\d\d[T ]\d\d:\d\d|^"?1\d{9}(\d{3})?(\.\d+)?"?$/;
 
 const cellCache = new WeakMap<Row, readonly Cell[]>();
 
-function cellsOf(row: Row): readonly Cell[] {
+export function cellsOf(row: Row): readonly Cell[] {
   return cellCache.getOrInsertComputed(row, () =>
     Object.entries(row.cells).flatMap(([column, value]) => leavesOf(column, value, 0)),
   );
@@ -72,14 +71,22 @@ export class Masks {
   private readonly inconstant = new Set<string>();
   /** The ids of new rows, from a database that gives equal runs equal ids. They depend on the order alone. */
   private readonly reusedIds = new Set<string>();
+  private readonly times: Times;
+  /** The columns whose times do not even keep their distance from the run, such as a deadline with jitter. */
+  private readonly erratic = new Set<string>();
+  /** As `table.path value`, what the removed rows had. */
+  private readonly old = new Set<string>();
 
   /** @param groups each holds the changes of runs that should be equal. */
-  constructor(groups: readonly (readonly Changes<Row>[])[], isExcluded: Exclusion) {
+  constructor(groups: readonly (readonly RowChanges[])[], isExcluded: Exclusion) {
     this.isExcluded = isExcluded;
+    this.times = new Times(groups.flat());
     for (const group of groups) this.learn(group);
+    for (const group of groups) this.learnTimes(group);
   }
 
-  effectOf({ removed, added }: Changes<Row>): Effect {
+  effectOf(changes: RowChanges): Effect {
+    const { removed, added } = changes;
     const counted = new Map<string, { readonly row: Omit<MaskedRow, "isAdded">; count: number }>();
     for (const [rows, change] of [
       [removed, -1],
@@ -87,7 +94,7 @@ export class Masks {
     ] as const)
       for (const row of rows) {
         if (this.isExcluded(row.table)) continue;
-        const cells = this.maskedCells(row);
+        const cells = this.maskedCells(row, changes);
         const text = `${row.table} ${cells
           .map((cell) => cell.join("="))
           .sort()
@@ -109,7 +116,7 @@ export class Masks {
       .sort((a, b) => (a.text < b.text ? -1 : Number(a.text > b.text)));
   }
 
-  private maskedCells(row: Row): Cell[] {
+  private maskedCells(row: Row, run: RowChanges): Cell[] {
     return cellsOf(row).flatMap(([path, value]): Cell[] => {
       const column = `${row.table}.${path}`;
       if (this.isExcluded(row.table, path)) return [];
@@ -118,10 +125,36 @@ export class Masks {
       // A cache in memory may decide whether a column is filled. Otherwise a null is never a generated value.
       if (this.inconstant.has(`${column} null`)) return [[path, generated]];
       if (value === "null") return [[path, value]];
-      if (timeLike.test(value)) return [[path, someTime]];
       const key = `${column} ${value}`;
+      if (timeLike.test(value))
+        return [
+          [
+            path,
+            this.erratic.has(column) ? someTime : this.times.groupOf(column, value, run, this.old.has(key)),
+          ],
+        ];
       return [[path, this.constant.has(key) && !this.inconstant.has(key) ? value : generated]];
     });
+  }
+
+  private learnTimes(group: readonly RowChanges[]): void {
+    const timesOf = (run: RowChanges): Map<string, Set<string>> => {
+      const byColumn = new Map<string, Set<string>>();
+      for (const row of run.added)
+        for (const [path, value] of cellsOf(row)) {
+          const column = `${row.table}.${path}`;
+          if (!this.varying.has(column) || !timeLike.test(value) || this.old.has(`${column} ${value}`))
+            continue;
+          byColumn
+            .getOrInsertComputed(column, () => new Set())
+            .add(this.times.groupOf(column, value, run, false));
+        }
+      return byColumn;
+    };
+    const [first, ...others] = group.map(timesOf);
+    for (const [column, times] of first ?? [])
+      if (others.some((other) => times.symmetricDifference(other.get(column) ?? times).size > 0))
+        this.erratic.add(column);
   }
 
   private learn(group: readonly Changes<Row>[]): void {
@@ -133,7 +166,8 @@ export class Masks {
     const rowCounts = new Map<string, number[]>();
     for (const [run, { removed, added }] of group.entries()) {
       for (const row of removed)
-        for (const [path, value] of cellsOf(row)) this.constant.add(`${row.table}.${path} ${value}`);
+        for (const [path, value] of cellsOf(row))
+          for (const values of [this.constant, this.old]) values.add(`${row.table}.${path} ${value}`);
       const oldIds = new Set(removed.map(({ table, reusedId }) => `${table} ${reusedId}`));
       for (const row of added) {
         const { table, reusedId } = row;

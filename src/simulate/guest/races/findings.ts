@@ -1,11 +1,14 @@
 /** Turns confirmed anomalies into findings, one for each cause. */
 import { type Micros, millisecond } from "../../../core/base/units.ts";
-import { remedyOf, type StaleRead } from "./cause.ts";
+import type { StaleRead } from "./cause.ts";
 import { differences } from "./differences.ts";
 import type { Anomaly } from "./judge.ts";
+import type { Outcome } from "./outcome.ts";
+import { labelOf, labelOfStep, type Pair, routeIn } from "./pair.ts";
+import { remedyOf } from "./remedies.ts";
 import type { RaceFinding } from "./results.ts";
-import { type Outcome, otherSide, type Pair } from "./runner.ts";
-import { oneLine, shownSteps } from "./shown-steps.ts";
+import { crashSteps, oneLine, shownSteps } from "./shown-steps.ts";
+import { otherSide, type Step, sides } from "./steps.ts";
 
 /** An anomaly, with the run that has shown it. */
 export interface Witness {
@@ -14,22 +17,35 @@ export interface Witness {
   readonly anomaly: Anomaly;
   readonly stale: StaleRead | undefined;
   readonly stall: Micros;
+  /** Whether the trial was meant to expose a shared variable. */
+  readonly isOfMemory: boolean;
+  /** The step that a crash has prevented. */
+  readonly missing?: Step;
 }
 
-const seriousness: readonly RaceFinding["kind"][] = ["data", "exit", "response", "error"];
+const seriousness: readonly RaceFinding["kind"][] = [
+  "data",
+  "exit",
+  "success",
+  "value",
+  "crash",
+  "response",
+  "error",
+];
 const pathCharsMax = 300;
 const bodyCharsMax = 200;
 
 /** The route with the stale read, and the table. Without such a read, both routes and the tables that differ. */
-export function findingName({ pair: { recorded }, anomaly, stale }: Witness): string {
-  if (stale !== undefined) return `${recorded[stale.side].route}: ${stale.table}`;
-  const routes = [...new Set([recorded.A.route, recorded.B.route])].sort().join(" with ");
-  const tables = anomaly.tables.map((table) => table.replace(/^a later .*/s, "cache"));
-  return `${routes}: ${anomaly.kind === "data" ? tables[0] : anomaly.kind}`;
+export function findingName({ pair, anomaly, stale }: Witness): string {
+  if (stale !== undefined) return `${labelOfStep(pair, stale.side, stale.step)}: ${stale.table}`;
+  const table = anomaly.tables.find((name) => !name.startsWith("the queue ")) ?? anomaly.tables[0];
+  if (anomaly.kind === "crash") return `${labelOf(pair, "A")}: ${table} after a crash`;
+  const routes = [...new Set(sides.map((side) => labelOf(pair, side)))].sort().join(" with ");
+  return `${routes}: ${anomaly.kind === "data" ? table?.replace(/^a later .*/s, "cache") : anomaly.kind}`;
 }
 
 export function routesIn(name: string): string[] {
-  return name.replace(/: .*/s, "").split(" with ");
+  return name.replace(/: .*/s, "").split(" with ").map(routeIn);
 }
 
 interface Entry {
@@ -107,11 +123,14 @@ export class Findings {
     this.version += 1;
   }
 
-  private describe(name: string, { pair, trial, anomaly, stale, stall }: Witness): RaceFinding {
-    const requests = (["A", "B"] as const).map((side) => {
+  private describe(name: string, witness: Witness): RaceFinding {
+    const { pair, trial, anomaly, stale, stall, missing } = witness;
+    const requests = sides.map((side) => {
+      const kind = pair.work[side]?.kind;
       const { host, method, path, body } = pair.requests[side];
       const { status, body: response } = trial.answers[side];
       const sent = {
+        ...(kind && { work: kind === "continuation" ? ("after the response" as const) : ("job" as const) }),
         host,
         method,
         path: oneLine(path, pathCharsMax),
@@ -123,19 +142,23 @@ export class Findings {
       stall > 0
         ? [`One request stalls for ${Math.round(stall / millisecond)} ms, until its Redis key has expired.`]
         : [];
-    const hasData = anomaly.kind === "data";
+    const hasData = anomaly.kind === "data" || anomaly.kind === "crash";
     return {
       name,
       kind: anomaly.kind,
       requests,
-      condition: [...stalled, ...trial.exits].join(" "),
+      condition: [...stalled, ...trial.exits, ...(anomaly.detail === undefined ? [] : [anomaly.detail])].join(
+        " ",
+      ),
       expected: anomaly.expected.map(({ order, statuses, effect }) => ({
         order,
         statuses,
         differences: hasData ? differences(anomaly.effect, effect, this.callees) : [],
       })),
-      steps: shownSteps(trial.steps, stale, anomaly.tables),
-      remedy: remedyOf(anomaly, trial.steps, stale, stall > 0, this.callees),
+      steps: missing
+        ? crashSteps(trial.steps, missing, anomaly.tables)
+        : shownSteps(trial.steps, stale, anomaly.tables),
+      remedy: remedyOf(witness, this.callees),
       alsoWith: [],
       otherNames: [],
     };
@@ -157,5 +180,5 @@ function rankOf({ anomaly, stall, stale }: Witness): number {
 }
 
 function partnerOf({ pair, stale }: Witness): string {
-  return pair.recorded[otherSide[stale?.side ?? "A"]].route;
+  return labelOf(pair, otherSide[stale?.side ?? "A"]);
 }

@@ -1,10 +1,59 @@
-import type { Interceptor } from "../net/interceptor.ts";
+import { requestLine } from "../net/http-log.ts";
+import type { Interceptor, StreamEnd } from "../net/interceptor.ts";
+import { clientName } from "../run/timeline.ts";
+import { decodeRecord } from "../tls/handshake.ts";
+import type { Background } from "./background.ts";
+import type { StepLog } from "./step-log.ts";
+import type { Call } from "./steps.ts";
 
-/** The interceptor of a search. Each run gives it the rules that it needs. */
+export interface Rules extends Partial<Omit<Interceptor, "holdsStatement">> {
+  /** The service is about to execute a statement, or to send an HTTP request. */
+  holdsCall?(call: Call, release: () => void): boolean;
+}
+
+const requestLineBytesMax = 8_192;
+
+/** The interceptor of a search. Each run gives it the rules that it needs. They apply to what `Background` lets pass. */
 export class Gate implements Interceptor {
-  rules: Partial<Interceptor> = {};
+  rules: Rules = {};
+  /** Set once the search has begun. */
+  search: { readonly log: StepLog; readonly background: Background } | undefined;
+  /** The ends whose request has been released, and is about to be offered again. */
+  private readonly released = new Set<StreamEnd>();
 
-  readonly holdsWrite: Interceptor["holdsWrite"] = (...call) => this.rules.holdsWrite?.(...call) ?? false;
   readonly holdsRead: Interceptor["holdsRead"] = (...call) => this.rules.holdsRead?.(...call) ?? false;
   readonly holdsCommit: Interceptor["holdsCommit"] = (...call) => this.rules.holdsCommit?.(...call) ?? false;
+
+  readonly holdsStatement: Interceptor["holdsStatement"] = (statement, release) =>
+    statement.host !== clientName && this.holdsCall(statement, release);
+
+  readonly holdsWrite: Interceptor["holdsWrite"] = (end, bytes, release) => {
+    if (this.rules.holdsWrite?.(end, bytes, release)) return true;
+    if (end.host === clientName || end.dialledPort === undefined || this.released.delete(end)) return false;
+    const record = decodeRecord(bytes);
+    const plain = (typeof record === "object" ? record.rest : bytes).subarray(0, requestLineBytesMax);
+    const [, method, path] = requestLine.exec(Buffer.from(plain).toString("latin1")) ?? [];
+    const call = {
+      host: end.host,
+      to: end.peer,
+      connection: undefined,
+      text: `${method} ${path}`,
+      values: [],
+    };
+    return (
+      method !== undefined &&
+      this.holdsCall(call, () => {
+        this.released.add(end);
+        release();
+        this.released.delete(end);
+      })
+    );
+  };
+
+  private holdsCall(given: Parameters<StepLog["describe"]>[0], release: () => void): boolean {
+    if (this.search === undefined) return false;
+    const call = this.search.log.describe(given);
+    const isHeldByRule = (): boolean => this.rules.holdsCall?.(call, release) ?? false;
+    return this.search.background.holds(call, () => isHeldByRule() || release()) || isHeldByRule();
+  }
 }

@@ -1,11 +1,12 @@
 /** Compares the outcome of a trial with those of the serial runs. */
+import type { RowChanges } from "./data.ts";
 import { areSame, type Effect, type Exclusion, Masks, without } from "./effects.ts";
 import { statusMeantBy } from "./graphql.ts";
+import type { Outcome, SerialRun } from "./outcome.ts";
+import { generatedWords, leakedValue, lostValue } from "./responses.ts";
 import type { RaceFinding } from "./results.ts";
-import type { Outcome, SerialRun } from "./runner.ts";
 import { isSuccess } from "./service.ts";
-import { resultOf, type Side } from "./steps.ts";
-import type { Changes, Row } from "./stores/store.ts";
+import { resultOf, type Side, sides } from "./steps.ts";
 
 /** An outcome that would have been right. */
 export interface Expected {
@@ -20,13 +21,15 @@ export interface Anomaly {
   readonly expected: readonly Expected[];
   /** Those in which it differs from the nearest of them. */
   readonly tables: readonly string[];
+  /** What is wrong with a response's body. */
+  readonly detail?: string;
 }
-
-const sides = ["A", "B"] as const;
 
 interface JudgeOptions {
   /** At least two runs of each order. */
   readonly serial: readonly SerialRun[];
+  /** Runs of the other right orders, in which background work is before, after or between the sides. */
+  readonly references: readonly Outcome[];
   /** Runs of one trial. What differs between them is masked too. */
   readonly repeats: readonly Outcome[];
   readonly isDouble: boolean;
@@ -35,7 +38,7 @@ interface JudgeOptions {
    * What the first request of the first run changed in the script, if that began with the same data. Only the
    * service's memory differed then.
    */
-  readonly recorded: Changes<Row> | undefined;
+  readonly recorded: RowChanges | undefined;
   /** Set for a trial during which Redis keys may have expired. */
   readonly omitsExpiring: boolean;
 }
@@ -43,11 +46,14 @@ interface JudgeOptions {
 export class Judge {
   readonly masks: Masks;
   private readonly serial: readonly SerialRun[];
+  /** The serial runs and the references. */
+  private readonly rights: readonly Outcome[];
   private readonly isDouble: boolean;
   private readonly omitsExpiring: boolean;
 
-  constructor({ serial, repeats, isDouble, isExcluded, recorded, omitsExpiring }: JudgeOptions) {
+  constructor({ serial, references, repeats, isDouble, isExcluded, recorded, omitsExpiring }: JudgeOptions) {
     this.serial = serial;
+    this.rights = [...serial, ...references];
     this.isDouble = isDouble;
     this.omitsExpiring = omitsExpiring;
     const orders = sides.map((side) => serial.filter(({ first }) => first === side));
@@ -75,9 +81,12 @@ export class Judge {
     );
   }
 
-  /** @returns undefined if a serial order explains the outcome. */
-  interleaving(trial: Outcome): Anomaly | undefined {
-    const { serial } = this;
+  /**
+   * @param mayLeak whether the requests are those of two users, and were interrupted to expose a shared variable.
+   * @returns undefined if a right order explains the outcome.
+   */
+  interleaving(trial: Outcome, mayLeak: boolean): Anomaly | undefined {
+    const { serial, rights } = this;
     const effect = this.effectOf(trial);
     const expected = sides.flatMap((side) => {
       const run = serial.find(({ first }) => first === side);
@@ -93,21 +102,52 @@ export class Judge {
       tables: nearestDifference(effect, expected),
     });
     if (trial.exits.length > 0 && serial.every(({ exits }) => exits.length === 0)) return anomaly("exit");
-    if (serial.some((run) => this.areEqual(run, trial))) return undefined;
+    if (rights.some((run) => this.areEqual(run, trial))) {
+      const detail =
+        lostValue(trial, rights, this.isDouble) ?? (mayLeak ? leakedValue(trial, rights) : undefined);
+      return detail === undefined ? undefined : { ...anomaly("value"), detail };
+    }
     const hasError = sides.some((side) => isError(statusMeantBy(trial.answers[side])));
     if (this.isRefusal(trial)) {
       // The database has asked the client to try again, which is how a stricter isolation level works.
       const isRetryable = trial.steps.some((step) => /^ERROR 40001/.test(resultOf(step) ?? ""));
       return hasError && !isRetryable ? anomaly("error") : undefined;
     }
-    if (!expected.some((one) => areSame(one.effect, effect))) return anomaly("data");
+    const alike = rights.filter((run) => areSame(this.effectOf(run), effect));
+    if (alike.length === 0) return anomaly("data");
+    // Two requests that delete the same rows may both report that, as long as they hand out nothing for it.
+    const onlyDeletes =
+      effect.every(({ isAdded }) => !isAdded) &&
+      sides.every((side) => generatedWords(trial, side).size === 0);
+    if (!onlyDeletes && alike.every((run) => successesOf(run) < successesOf(trial)))
+      return anomaly("success");
     return anomaly(hasError ? "error" : "response");
   }
 
-  /** A request that fails and leaves nothing behind did not run. It may still have counted towards a rate limit. */
+  /**
+   * The serial runs are those of a request that is sent twice, or of background work alone.
+   * @param isRequest a request may also not take effect, or take effect twice, because its client repeats it.
+   */
+  crash(trial: Outcome, isRequest: boolean): Anomaly | undefined {
+    const run = this.serial[0] as SerialRun;
+    const lasting = (changes: RowChanges): Effect => this.effectOf({ ...run, changes, probed: [] });
+    const effect = lasting(trial.changes);
+    const once = { order: "running once", statuses: [], effect: lasting(run.alone) };
+    const twice = { order: "running twice", statuses: [], effect: lasting(run.changes) };
+    const expected = isRequest && !areSame(once.effect, twice.effect) ? [once, twice] : [once];
+    if ((isRequest && effect.length === 0) || expected.some((one) => areSame(one.effect, effect)))
+      return undefined;
+    return { kind: "crash", effect, expected, tables: nearestDifference(effect, expected) };
+  }
+
+  /**
+   * A request that fails and leaves nothing behind did not run. It may still have counted towards a rate limit, unless
+   * it fails as it does in a right order, where that count is part of the outcome.
+   */
   private isRefusal(trial: Outcome): boolean {
-    const lasting = (changes: Changes<Row>): Effect =>
-      this.masks.effectOf(changes).filter(({ expires }) => !expires);
+    const isUsual = this.rights.some((run) => this.statusesOf(run) === this.statusesOf(trial));
+    const lasting = (changes: RowChanges): Effect =>
+      this.masks.effectOf(changes).filter(({ expires }) => !expires || (isUsual && !this.omitsExpiring));
     const survivors = sides.filter((side) => isSuccess(statusMeantBy(trial.answers[side])));
     const explains = ({ first, alone, answers }: SerialRun): boolean =>
       areSame(lasting(alone), lasting(trial.changes)) &&
@@ -135,12 +175,16 @@ function isError(status: number): boolean {
   return status === 0 || status >= 500;
 }
 
+function successesOf({ answers }: Outcome): number {
+  return sides.filter((side) => isSuccess(statusMeantBy(answers[side]))).length;
+}
+
 function statusText({ answers }: Outcome): string {
   return sides.map((side) => answers[side].status || "nothing").join(" and ");
 }
 
-function observed({ changes, probed }: Outcome): Changes<Row> {
-  return { removed: changes.removed, added: [...changes.added, ...probed] };
+function observed({ changes, probed }: Outcome): RowChanges {
+  return { ...changes, added: [...changes.added, ...probed] };
 }
 
 function differingTables(one: Effect, other: Effect): string[] {

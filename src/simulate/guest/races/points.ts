@@ -1,14 +1,16 @@
-/** Where to interrupt a request. One interruption for each run finds nearly all races between two requests. */
+/** Where to interrupt a side. One interruption for each run finds nearly all races between two. */
 import type { Micros } from "../../../core/base/units.ts";
-import { conflicts, connectionOf, type Side, type Step, touched } from "./steps.ts";
+import { conflicts, type Side, type Step, touched } from "./steps.ts";
 
-/** What one request did in a serial run. */
+/** What one side did in a serial run. */
 export interface Trace {
-  /** Those before its response. */
+  /** Of a request, those before its response. */
   readonly steps: readonly Step[];
-  /** When its last byte reached the service. */
+  /** When the last byte of a request reached the service, or when work began. */
   readonly arrivedAt: Micros;
   readonly duration: Micros;
+  /** Of background work. See `Background`. */
+  readonly tasks: number;
 }
 
 /** Connection setup and workers shift a step's position, so it is named by its shape and its occurrence. */
@@ -17,13 +19,13 @@ export interface StepName {
   readonly nth: number;
 }
 
-/** The request `side` is interrupted after one of its steps. */
+/** The `side` is interrupted after one of its steps. */
 export type Point = { readonly side: Side; readonly after: StepName } & (
-  | /** The next bytes that `from` sends to `to` are held. */
-  { readonly holds: "write"; readonly from: string; readonly to: string }
+  | /** A later step is held before it runs. */
+  { readonly holds: "next"; readonly next: StepName }
   /** The step's reply is held, or its own commit. */
   | { readonly holds: "reply" | "commit" }
-  /** Nothing passes the network before its next step, so the other request is timed to arrive this much later. */
+  /** Nothing passes the network before its next step, so the other side is timed to arrive this much later. */
   | { readonly holds: "nothing"; readonly offset: Micros }
 );
 
@@ -31,12 +33,12 @@ export type Point = { readonly side: Side; readonly after: StepName } & (
 const occurrencesMax = 3;
 const offsetsMax = 3;
 const likeliestMax = 4;
+const memoryPointsMax = 3;
 
-/** @param hidden the tables that its requests change without naming them, through triggers, cascades or functions. */
-export function relevantSteps({ steps }: Trace, hidden: readonly string[]): Step[] {
-  const mayHide = ({ kind, writes, shape }: Step): boolean =>
-    (kind === "postgres" || kind === "sqlite") &&
-    (writes.length > 0 || /^(call|select [\w\s."*]+\()/.test(shape));
+/** @param hidden the tables that have changed although no step names them. */
+export function relevantSteps(steps: readonly Step[], hidden: readonly string[]): Step[] {
+  const mayHide = ({ kind, writes }: Step): boolean =>
+    (kind === "postgres" || kind === "sqlite") && writes.length > 0;
   return steps
     .map((step) => (mayHide(step) ? { ...step, writes: [...step.writes, ...hidden] } : step))
     .filter((step) => touched(step).length > 0 || step.control === "commit");
@@ -48,8 +50,8 @@ export function nameOf(step: Step, steps: readonly Step[]): StepName {
 }
 
 /**
- * Holds the request between a step that conflicts with the other request and a later one that does, or a commit.
- * @param others the other request's steps, in each order.
+ * Holds the side between a step that conflicts with the other side and a later one that does, or a commit.
+ * @param others the other side's steps, in each order.
  */
 export function pointsOf(
   side: Side,
@@ -71,10 +73,13 @@ export function pointsOf(
     const commitsItself = step.kind === "postgres" && step.reads.length > 0 && step.writes.length > 0;
     const own: Point[] =
       commitsItself && isShared(step) && !isInTransaction(step, steps) ? [{ ...at, holds: "commit" }] : [];
-    if (next === undefined || !(next.control === "commit" || isShared(next))) return own;
-    // Requests share their connection to Redis, so a command that is held would hold those of the other request.
-    const canHoldNext = next.kind !== "sqlite" && (next.kind !== "redis" || step.kind === "sqlite");
-    if (canHoldNext) return [...own, { ...at, holds: "write", from: next.event.host, to: next.event.to }];
+    // A poll begins another task, which may follow the other side like any other.
+    if (next === undefined || next.isPoll || !(next.control === "commit" || isShared(next))) return own;
+    // A command that is held would hold those of the other side on the same connection to Redis.
+    const sharesConnection =
+      next.kind === "redis" && theirs.some(({ connection }) => connection === next.connection);
+    if (next.kind !== "sqlite" && (!sharesConnection || step.kind === "sqlite"))
+      return [...own, { ...at, holds: "next", next: nameOf(next, steps) }];
     if (step.kind !== "sqlite") return [...own, { ...at, holds: "reply" }];
     if (next.event.at === step.event.at) return [];
     const middle = (step.event.at + next.event.at) / 2 - arrivedAt;
@@ -87,6 +92,17 @@ export function pointsOf(
       .slice(0, offsetsMax)
       .map((time) => ({ ...at, holds: "nothing", offset: Math.round(middle - time) }));
   });
+}
+
+/**
+ * A request may keep its user or its input in a variable that all requests share. A held statement has already read
+ * that variable, so these points hold the replies to the first steps, whatever those touch.
+ */
+export function memoryPoints(side: Side, steps: readonly Step[]): Point[] {
+  return steps
+    .filter(({ kind, control }) => kind !== "sqlite" && control === undefined)
+    .slice(0, memoryPointsMax)
+    .map((step) => ({ side, after: nameOf(step, steps), holds: "reply" }));
 }
 
 /**
@@ -106,7 +122,7 @@ export function likeliestPoints(points: readonly Point[], steps: readonly Step[]
 /** The commit that makes a step visible, or the step itself. */
 export function commitOf(step: Step, steps: readonly Step[]): Step {
   const later = steps.slice(steps.indexOf(step) + 1);
-  const control = later.find((one) => one.control !== undefined && connectionOf(one) === connectionOf(step));
+  const control = later.find((one) => one.control !== undefined && one.connection === step.connection);
   return control === undefined || control.control === "begin" ? step : control;
 }
 

@@ -4,36 +4,38 @@ import { requestLine } from "../net/http-log.ts";
 import type { StreamEnd } from "../net/interceptor.ts";
 import { clientName } from "../run/timeline.ts";
 import { decodeRecord } from "../tls/handshake.ts";
+import { type Aftermath, recordAftermath } from "./aftermath.ts";
 import type { Context } from "./context.ts";
-import { changedRows, type State, tablesOf } from "./data.ts";
+import { changedRows, type RowChanges, type State, tablesOf } from "./data.ts";
 import { tablesWithNewTimesOnly } from "./effects.ts";
 import { type HttpRequest, MessageReader } from "./http-message.ts";
 import { GeneratedIds, routeOf } from "./names.ts";
-import { responseWithin } from "./service.ts";
-import { isExtension, quietMin, type Step } from "./steps.ts";
-import { type Changes, type Row, StoreError } from "./stores/store.ts";
+import type { Job } from "./queues.ts";
+import { isExtension } from "./steps.ts";
+import { StoreError } from "./stores/store.ts";
 import { type Task, until } from "./task.ts";
 
-export interface Recorded {
+export interface Recorded extends Aftermath {
   /** Its position in the script, from 0. */
   readonly index: number;
   readonly request: HttpRequest;
   readonly route: string;
   /** 0 if it got no response, or one that never ends. Such a request is not replayed. */
   readonly status: number;
-  /** The data before it. */
+  /** The body of its response. */
+  readonly response: string;
+  /** The data before it, and after its work. */
   readonly base: State;
-  /** Those before its response. */
-  readonly steps: readonly Step[];
+  readonly settled: State;
+  /** The jobs that it has added, and that no worker has taken. */
+  readonly waitingJobs: readonly Job[];
   /** The tables that changed, including by work after its response. */
   readonly changed: ReadonlySet<string>;
   /** The tables in which it changed only times, or the lifetime of keys. */
   readonly renewed: ReadonlySet<string>;
-  readonly changes: Changes<Row>;
+  readonly changes: RowChanges;
   /** Whether it may have written to tables before they were watched. */
   readonly isUnobserved: boolean;
-  /** After this long without a step, that work is over. */
-  readonly quiet: Micros;
 }
 
 export interface ScriptFailure {
@@ -47,8 +49,8 @@ interface Exchange {
   response?: MessageReader;
 }
 
-/** Work that follows a response is noticed if it pauses for less than this. */
-const recordingQuiet: Micros = second;
+/** Whatever a response streams after this long counts as work after it. */
+const bodyWithin: Micros = 5 * second;
 const headBytesMax = 16_384;
 
 export class Recorder {
@@ -59,6 +61,8 @@ export class Recorder {
   private readonly exchanges = new Map<StreamEnd, Exchange>();
   private readonly secure = new Set<StreamEnd>();
   private readonly generatedIds = new GeneratedIds();
+  /** When the service last wrote to the script. */
+  private writtenAt: Micros = 0;
 
   constructor(context: Context) {
     this.context = context;
@@ -66,7 +70,7 @@ export class Recorder {
 
   /** @param count stops the script after so many requests. */
   *record(count: number = Number.POSITIVE_INFINITY): Task<Recorded[] | ScriptFailure> {
-    const { run, gate, machine } = this.context;
+    const { run, gate, machine, background } = this.context;
     const recorded: Recorded[] = [];
     let end: "returned" | ScriptFailure | undefined;
     gate.rules = {
@@ -86,6 +90,8 @@ export class Recorder {
     );
     while (end === undefined && recorded.length < count) {
       const { clientWithin } = run.plan;
+      // The script may wait for a worker.
+      background.letRun();
       if (!(yield* until(run, clientWithin, () => end !== undefined || this.waiting.length > 0))) {
         const message = `The script has neither returned nor sent a request for ${clientWithin / second} s`;
         end = { kind: "timeout", message, detail: "Give each wait a timeout, or raise `timeoutSeconds`." };
@@ -96,44 +102,51 @@ export class Recorder {
     }
     stop();
     gate.rules = {};
+    background.letRun();
     return typeof end === "object" ? end : recorded;
   }
 
   private *recordNext(earlier: readonly Recorded[], hasFailed: () => boolean): Task<Recorded | undefined> {
     const index = earlier.length;
-    const { run, data, log, secrets } = this.context;
+    const { run, data, log, secrets, background } = this.context;
     const { end, release } = this.waiting.shift() as Recorder["waiting"][number];
+    background.hold();
     const base = yield* data.capture();
     const exchange: Exchange = { request: new MessageReader() };
     this.exchanges.set(end, exchange);
     log.clear();
-    log.attribute = () => "A";
+    log.attribute("A");
+    const sentAt = run.now;
     release();
     // The script has already given up on it.
     if (exchange.response === undefined) return undefined;
     const { request: sent, response } = exchange;
-    yield* until(run, responseWithin, () => response.status !== undefined || hasFailed());
-    const [respondedAt, steps] = [run.now, log.steps.filter(({ by }) => by !== undefined)];
+    yield* background.waitFor(() => response.status !== undefined || hasFailed());
+    yield* background.waitFor(() => response.isComplete || hasFailed(), bodyWithin);
+    const { writtenAt } = this;
     const [method = "", path = ""] = sent.startLine.split(" ");
     const target = { host: end.peer, port: end.dialledPort ?? 0, isTls: this.secure.has(end) };
     const request = { ...target, method, path, headers: sent.headers, body: sent.body };
     if (!sent.isComplete) secrets.learn(request);
-    yield* log.settle(recordingQuiet);
+    const aftermath = yield* recordAftermath(this.context, base, writtenAt > sentAt ? writtenAt : run.now);
+    const { steps } = aftermath;
     secrets.learn(response);
     const route = routeOf(request, this.generatedIds);
-    this.generatedIds.learn(`${path} ${request.body.toString()}`, response.body.toString());
+    const body = response.body.toString();
+    this.generatedIds.learn(`${path} ${request.body.toString()}`, body);
     const newTables = yield* this.watchNewTables(route, earlier);
-    const changes = changedRows(base, yield* data.capture());
-    const [changed, renewed] = [tablesOf(changes), tablesWithNewTimesOnly(changes)];
+    const changes = yield* data.changesSince(base, sentAt, log.queues);
+    const settled = yield* data.capture();
+    const all = changedRows(base, settled);
+    const [changed, renewed] = [tablesOf(all), tablesWithNewTimesOnly(changes)];
     for (const table of steps.filter(isExtension).flatMap(({ writes }) => writes))
       if (steps.every((step) => isExtension(step) || !step.writes.includes(table))) renewed.add(table);
-    const later = log.steps.filter(({ by, event }) => by !== undefined && event.at >= respondedAt);
-    const pauses = later.map(({ event }, i) => event.at - (later[i - 1]?.event.at ?? respondedAt));
-    const quiet = quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);
     const status = response.isEndless || !sent.isComplete ? 0 : (response.status ?? 0);
     const isUnobserved =
       method !== "GET" && newTables.length > 0 && !newTables.some((table) => changed.has(table));
-    return { index, request, route, isUnobserved, status, base, steps, changed, renewed, changes, quiet };
+    const waitingJobs = log.queues.jobsIn(all).filter(({ state }) => state === "waiting");
+    const effects = { base, settled, changed, renewed, changes, waitingJobs };
+    return { ...aftermath, ...effects, index, request, route, isUnobserved, status, response: body };
   }
 
   /** A service may open its database, or create and alter its tables, when a request needs that. @returns those tables. */
@@ -151,7 +164,10 @@ export class Recorder {
   }
 
   private holdsWrite(end: StreamEnd, bytes: Uint8Array, release: () => void): boolean {
-    if (end.peer === clientName) refuseKeepAlive(bytes);
+    if (end.peer === clientName) {
+      refuseKeepAlive(bytes);
+      this.writtenAt = this.context.run.now;
+    }
     if (end.host !== clientName || !this.context.service.includes(end.peer)) return false;
     const record = decodeRecord(bytes);
     if (typeof record === "object") {

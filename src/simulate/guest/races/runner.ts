@@ -1,62 +1,37 @@
-/** Runs two requests from the same state: one after the other, or interleaved. */
+/** Runs the two sides of a pair from the same state: one after the other, or interleaved. */
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
-import type { StreamEnd } from "../net/interceptor.ts";
 import { clientName } from "../run/timeline.ts";
 import { decodeRecord } from "../tls/handshake.ts";
 import { likelySide } from "./attribution.ts";
+import type { DrainOptions } from "./background.ts";
 import type { Context } from "./context.ts";
-import { changedRows, type State } from "./data.ts";
-import type { HttpRequest } from "./http-message.ts";
-import type { Point, StepName, Trace } from "./points.ts";
-import type { Recorded } from "./recorder.ts";
+import { type State, tablesOf } from "./data.ts";
+import { type Hold, holdAt, stepNamed } from "./holds.ts";
+import type { Outcome, SerialRun, Trial } from "./outcome.ts";
+import type { Pair } from "./pair.ts";
+import { nameOf, type Point, type Trace } from "./points.ts";
 import { type Answer, isSuccess } from "./service.ts";
-import { quietMin, type Side, type Step } from "./steps.ts";
-import { RedisStore } from "./stores/redis.ts";
-import type { Changes, Row } from "./stores/store.ts";
+import { Stage } from "./stage.ts";
+import { type BySide, otherSide, quietMin, type Side, type Step, sides, waitsForLock } from "./steps.ts";
 import { sleep, type Task, until } from "./task.ts";
 
-export type BySide<Value> = Readonly<Record<Side, Value>>;
-
-export interface Pair {
-  readonly recorded: BySide<Recorded>;
-  /** As they are sent. */
-  readonly requests: BySide<HttpRequest>;
-  readonly origins: BySide<string>;
-  /** Whether B is A again, so that the two orders are alike. */
-  readonly isDouble: boolean;
-  readonly base: State;
-  /** The tables that both requests merely renew. See `renewedTables`. */
-  readonly renewed: readonly string[];
-  /** See `Caches`. */
-  readonly probes: readonly Recorded[];
-  /** Whether the service restarts before each run, to clear its memory. */
-  readonly restarts: boolean;
+/** When the background work of a serial run takes place. */
+export interface Timing {
+  /** Whether the work of the first request waits until the second one has its response. */
+  readonly isDeferred?: boolean;
+  /** Whether what follows the second response runs before what follows the first. */
+  readonly isLastFirst?: boolean;
+  /** The second side runs after so many tasks of the first. */
+  readonly tasksMax?: number;
 }
 
-export interface Outcome {
-  readonly answers: BySide<Pick<Answer, "status" | "body">>;
-  readonly changes: Changes<Row>;
-  /** A row for the response to each probe. */
-  readonly probed: readonly Row[];
-  readonly exits: readonly string[];
-  readonly steps: readonly Step[];
+export interface Interruption {
+  /** Passes before the other side begins. */
+  readonly stall?: Micros;
+  /** Whether the other request's own work runs too. */
+  readonly withWork?: boolean;
 }
 
-export interface SerialRun extends Outcome {
-  readonly first: Side;
-  /** What the first request changed. */
-  readonly alone: Changes<Row>;
-  readonly traces: BySide<Trace>;
-}
-
-export interface Trial extends Outcome {
-  /** False if the request did not reach the point. */
-  readonly wasInterrupted: boolean;
-  /** The Redis keys with a time to live that it had written by then. */
-  readonly expiries: ReturnType<RedisStore["newExpiries"]>;
-}
-
-export const otherSide: BySide<Side> = { A: "B", B: "A" };
 /** Lets the steps that were already on their way arrive. */
 const networkTime: Micros = 10 * millisecond;
 /** How long a request may take to reach its point, besides ten times its usual duration. */
@@ -65,131 +40,166 @@ const reachWithin: Micros = 6 * second;
 export class Runner {
   private readonly context: Context;
   private readonly pair: Pair;
-  private readonly quiet: Micros;
+  private readonly stage: Stage;
 
   constructor(context: Context, pair: Pair) {
     this.context = context;
     this.pair = pair;
-    this.quiet = Math.max(pair.recorded.A.quiet, pair.recorded.B.quiet);
+    this.stage = new Stage(context, pair);
   }
 
-  /** @param isHurried sends the second request as soon as the first has its response, without waiting for workers. */
-  *serial(first: Side, isHurried = false): Task<SerialRun> {
-    const { log, data } = this.context;
-    yield* this.reset();
-    const one = yield* this.alone(first);
-    if (!isHurried) yield* log.settle(this.quiet);
-    const alone = isHurried ? { removed: [], added: [] } : changedRows(this.pair.base, yield* data.capture());
-    const two = yield* this.alone(otherSide[first]);
+  *serial(first: Side, { isDeferred = false, isLastFirst = false, tasksMax }: Timing = {}): Task<SerialRun> {
+    const { stage, pair } = this;
+    const second = otherSide[first];
+    yield* stage.reset();
+    const one = yield* this.whole(first, [first], tasksMax === undefined ? {} : { tasksMax });
+    const isWaiting = isDeferred || pair.work.A !== undefined || pair.work.B !== undefined;
+    if (!isWaiting) yield* stage.drain(stage.ownersOf(first));
+    const alone = yield* stage.changes();
+    const two = yield* this.whole(second, stage.ownersOf(second, first), { isLastFirst });
     const [a, b] = first === "A" ? [one, two] : [two, one];
-    const outcome = yield* this.conclude({ A: a.answer, B: b.answer });
+    const owners = isDeferred ? stage.ownersOf(first, second) : [second];
+    const outcome = yield* stage.conclude({ A: a.answer, B: b.answer }, owners, isLastFirst);
     return { ...outcome, first, alone, traces: { A: a.trace, B: b.trace } };
   }
 
-  /** Repeats A. @returns the state before its last success, if it is refused after at least two. */
+  /**
+   * Repeats A until it gets another kind of answer, such as a refusal after successes, or a lockout after refusals.
+   * @returns the state before the last of the equal answers, if there were at least two.
+   */
   *stateAtLimit(repeatsMax: number): Task<{ base: State; repeats: number } | "unrepeatable" | undefined> {
     const { log, data } = this.context;
-    yield* this.reset();
+    const kindOf = (status: number): number => (isSuccess(status) ? 200 : status);
+    yield* this.stage.reset();
     let last: State | undefined;
     for (let repeats = 0; repeats <= repeatsMax; repeats++) {
       const state = yield* data.capture();
       log.clear();
-      const { answer } = yield* this.alone("A");
-      yield* log.settle(this.quiet);
-      if (!isSuccess(answer.status)) {
-        if (last === undefined) return "unrepeatable";
-        return repeats > 1 ? { base: last, repeats: repeats - 1 } : undefined;
-      }
+      const { answer } = yield* this.stage.request("A");
+      yield* this.stage.drain(["A"]);
+      const isSame = kindOf(answer.status) === kindOf(this.pair.recorded.A.status);
+      // Some services give a lockout the same status as a wrong password, and stop counting.
+      const isIdle =
+        !isSuccess(answer.status) && tablesOf(yield* data.changesSince(state, 0, log.queues)).size === 0;
+      if (!isSame && last === undefined) return "unrepeatable";
+      if (!isSame || isIdle)
+        return last !== undefined && repeats > 1 ? { base: last, repeats: repeats - 1 } : undefined;
       last = state;
     }
     return undefined;
   }
 
-  /**
-   * Runs one request up to the point, the other until it ends or blocks, and then the rest.
-   * @param stall passes before the other request is sent.
-   */
-  *interleaved(point: Point, serial: readonly SerialRun[], stall: Micros = 0): Task<Trial> {
-    const { run, log, service } = this.context;
+  /** Runs one side up to the point, the other until it ends or blocks, and then the rest. */
+  *interleaved(
+    point: Point,
+    serial: readonly SerialRun[],
+    { stall = 0, withWork = false }: Interruption = {},
+  ): Task<Trial> {
+    const { run, log, gate, background } = this.context;
+    const { stage, pair } = this;
     const [first, second] = [point.side, otherSide[point.side]];
-    yield* this.reset();
-    if (point.holds === "nothing") return yield* this.timed(first, point.offset, serial);
-    const hold = this.holdAt(point);
-    log.attribute = () => first;
-    const held = service.send(this.pair.requests[first]);
     const durationOf = (side: Side): Micros => Math.max(...serial.map(({ traces }) => traces[side].duration));
-    yield* until(
-      run,
-      10 * durationOf(first) + reachWithin,
-      () => hold.release !== undefined || held.endedAt !== undefined,
-    );
-    this.context.gate.rules = {};
-    const expiries = this.newExpiries();
-    yield* sleep(run, networkTime + stall);
-    log.attribute = () => second;
-    const other = service.send(this.pair.requests[second]);
-    const waitsForLock = (): boolean =>
-      log.steps.some(
-        ({ by, event }) =>
-          by === second &&
-          event.kind === "statement" &&
-          event.blockers !== undefined &&
-          event.end === undefined,
+    yield* stage.reset();
+    if (point.holds === "nothing") return yield* this.timed(point, serial);
+    const hold: Hold = holdAt(this.context, point);
+    const isHeld = (): boolean => hold.release !== undefined;
+    log.attribute(first);
+    const held = pair.work[first] ? stage.workAnswer() : stage.send(first);
+    const mayGoOn = pair.work[first] !== undefined || pair.recorded[first].lingers;
+    if (pair.work[first]) yield* stage.drain([first], { stop: isHeld });
+    else
+      yield* background.waitFor(
+        () => isHeld() || held.endedAt !== undefined,
+        10 * durationOf(first) + reachWithin,
       );
-    yield* until(
-      run,
-      2 * durationOf(second) + 5 * quietMin,
-      () => other.endedAt !== undefined || waitsForLock(),
-    );
-    yield* sleep(run, networkTime);
-    const wasInterrupted = hold.release !== undefined && held.endedAt === undefined;
-    const answers = first === "A" ? { A: held, B: other } : { A: other, B: held };
-    this.attributeToRunning(answers, serial, { A: answers.A.sentAt, B: answers.B.sentAt });
-    hold.release?.();
-    return { ...(yield* this.conclude(answers)), wasInterrupted, expiries };
-  }
-
-  private *reset(): Task {
-    const { data, service, log, exits, run } = this.context;
-    log.attribute = () => undefined;
-    yield* service.start();
-    yield* data.restore(this.pair.base);
-    if (this.pair.restarts) service.kill();
-    // A start may write, too.
-    if (yield* service.start()) {
-      yield* log.settle(quietMin);
-      yield* data.restore(this.pair.base);
-    }
-    log.clear();
-    exits.length = 0;
-    run.onTurn(clientName, run.now);
-  }
-
-  private *alone(side: Side): Task<{ answer: Answer; trace: Trace }> {
-    const { run, log, gate, service } = this.context;
-    yield* service.start();
-    let arrivedAt = run.now;
-    gate.rules = {
-      holdsRead: ({ peer }) => {
-        if (peer === clientName) arrivedAt = run.now;
-        return false;
-      },
-    };
-    log.attribute = () => side;
-    const answer = service.send(this.pair.requests[side]);
-    yield* service.finish(answer);
+    if (mayGoOn) yield* log.settle(stage.quiet, isHeld);
     gate.rules = {};
-    const endedAt = answer.endedAt ?? run.now;
-    const steps = log.steps.filter(
-      ({ by, event }) => by === side && event.at >= answer.sentAt && event.at < endedAt,
+    const expiries = stage.newExpiries();
+    yield* sleep(run, networkTime + stall);
+
+    const isLocked = (): boolean => log.work.some((step) => step.by === second && waitsForLock(step));
+    // A worker that polls again would take a job that it has not claimed, but only if the job took that long.
+    const isClaimed = log.work.some(
+      ({ by, writes, locks }) => by === first && writes.length + locks.length > 0,
     );
-    return { answer, trace: { steps, arrivedAt, duration: endedAt - answer.sentAt } };
+    const except =
+      pair.work[first] && !isClaimed ? log.work.findLast(({ by }) => by === first)?.host : undefined;
+    let other = stage.workAnswer();
+    if (!pair.work[second]) {
+      const limit = 2 * durationOf(second) + 5 * quietMin;
+      const wait = (answer: Answer): Task<boolean> =>
+        background.waitFor(() => answer.endedAt !== undefined || isLocked(), limit);
+      ({ answer: other } = yield* stage.request(second, wait));
+    }
+    const runsWork = pair.work[second] !== undefined || (withWork && other.endedAt !== undefined);
+    const hasWorked =
+      runsWork && (yield* stage.drain([second], { stop: isLocked, except })).steps.some(log.isBusiness);
+    yield* sleep(run, networkTime);
+
+    const wasInterrupted = isHeld() && (mayGoOn || held.endedAt === undefined);
+    const progress = hasWorked
+      ? "worked"
+      : other.endedAt === undefined && !isLocked()
+        ? "delayed"
+        : "responded";
+    const answers = first === "A" ? { A: held, B: other } : { A: other, B: held };
+    if (other.endedAt !== undefined && !isLocked()) log.attribute(first);
+    else this.attributeToRunning(answers, serial, { A: answers.A.sentAt, B: answers.B.sentAt });
+    hold.release?.();
+    const owners = runsWork
+      ? [first]
+      : pair.work[first]
+        ? stage.ownersOf(second)
+        : stage.ownersOf(second, first);
+    return { ...(yield* stage.conclude(answers, owners)), wasInterrupted, other: progress, expiries };
   }
 
-  /** Both requests wait in the service's kernel, so that the delays of the network do not blur the offset. */
-  private *timed(first: Side, offset: Micros, serial: readonly SerialRun[]): Task<Trial> {
-    const { run, gate, service } = this.context;
+  /**
+   * Sends B while the job A is waiting, so that a worker may take both jobs at once. The first of them to reach the
+   * point is held there until the other is done.
+   */
+  *batched(point: Exclude<Point, { holds: "nothing" }>, usual: Trace): Task<Trial> {
+    const { log, gate } = this.context;
+    const { stage } = this;
+    yield* stage.reset();
+    const answers = { A: stage.workAnswer(), B: (yield* stage.request("B")).answer };
+    const hold = holdAt(this.context, point);
+    const { steps } = yield* stage.drain(["A"], { stop: () => hold.release !== undefined });
+    gate.rules = {};
+    for (const step of steps) if (!stepNamed(usual.steps, "A", nameOf(step, steps))) step.by = "B";
+    log.attribute("B");
+    yield* log.settle(stage.quiet, () => log.work.some(waitsForLock));
+    const hasWorked = log.steps
+      .slice(log.steps.indexOf(steps[0] as Step))
+      .some((step) => step.by === "B" && log.isBusiness(step));
+    log.attribute("A");
+    hold.release?.();
+    const outcome = yield* stage.conclude(answers, ["B"]);
+    return {
+      ...outcome,
+      wasInterrupted: hold.release !== undefined,
+      other: hasWorked ? "worked" : "responded",
+      expiries: [],
+    };
+  }
+
+  /** Runs a request until its response, or background work until it is done. */
+  private *whole(
+    side: Side,
+    owners: DrainOptions["owners"],
+    options: Partial<DrainOptions>,
+  ): Task<{ answer: Answer; trace: Trace }> {
+    if (this.pair.work[side] === undefined) return yield* this.stage.request(side);
+    this.context.log.attribute(side);
+    return { answer: this.stage.workAnswer(), trace: yield* this.stage.drain(owners, options) };
+  }
+
+  /** Nothing of the interrupted side can be held, so the other one is timed to arrive between two of its steps. */
+  private *timed(point: Extract<Point, { holds: "nothing" }>, serial: readonly SerialRun[]): Task<Trial> {
+    const { run, gate, log } = this.context;
+    const { stage, pair } = this;
     const releases: (() => void)[] = [];
+    // The requests wait in the service's kernel, so that the delays of the network do not blur the offset.
     gate.rules = {
       holdsRead: ({ peer }, bytes, release) => {
         const record = decodeRecord(bytes);
@@ -198,59 +208,32 @@ export class Runner {
         return peer === clientName && !isHello && releases.push(release) > 0;
       },
     };
-    const early = offset >= 0 ? first : otherSide[first];
-    const sent: Answer[] = [];
-    for (const side of [early, otherSide[early]]) {
-      sent.push(service.send(this.pair.requests[side]));
-      yield* until(run, second, () => releases.length === sent.length);
+    const begunAt = run.now;
+    const early = point.offset >= 0 ? point.side : otherSide[point.side];
+    const requests = [early, otherSide[early]].filter((side) => pair.work[side] === undefined);
+    const answers = { A: stage.workAnswer(), B: stage.workAnswer() };
+    for (const [i, side] of requests.entries()) {
+      answers[side] = stage.send(side);
+      yield* until(run, second, () => releases.length > i);
       yield* sleep(run, networkTime);
     }
     gate.rules = {};
-    const bySide = <Value>([one, two]: readonly Value[]): BySide<Value> =>
-      (early === "A" ? { A: one, B: two } : { A: two, B: one }) as BySide<Value>;
-    this.attributeToRunning(bySide(sent), serial, bySide([run.now, run.now + Math.abs(offset)]));
-    for (const [i, release] of releases.entries()) run.after(i * Math.abs(offset), release);
-    return { ...(yield* this.conclude(bySide(sent))), wasInterrupted: releases.length === 2, expiries: [] };
-  }
-
-  /** @returns an object that gets the function which ends the hold, once it has begun. */
-  private holdAt(point: Point): { release?: () => void } {
-    const { gate, run } = this.context;
-    const hold: { release?: () => void } = {};
-    let event: Step["event"] | undefined;
-    this.onStep(point.side, point.after, (step) => {
-      ({ event } = step);
-    });
-    const holdsIf = (isDue: boolean, release: () => void): boolean => {
-      if (!isDue || hold.release !== undefined) return false;
-      hold.release = release;
-      return true;
-    };
-    const carriesReply = ({ host, localPort, peer }: StreamEnd): boolean =>
-      event?.host === host &&
-      event.to === peer &&
-      (event.kind === "http" ||
-        (event.end !== undefined && run.timeline.connectionAt(host, localPort, peer) === event.connection));
-    gate.rules = {
-      holdsWrite: ({ host, peer, dialledPort }, _, release) =>
-        point.holds === "write" &&
-        holdsIf(
-          event?.end !== undefined && host === point.from && peer === point.to && dialledPort !== undefined,
-          release,
-        ),
-      holdsRead: (end, _, release) => point.holds === "reply" && holdsIf(carriesReply(end), release),
-      holdsCommit: (connection, release) =>
-        point.holds === "commit" &&
-        holdsIf(event?.kind === "statement" && event.connection === connection, release),
-    };
-    return hold;
-  }
-
-  private onStep(side: Side, { shape, nth }: StepName, act: (step: Step) => void): void {
-    let seen = 0;
-    this.context.log.onStep = (step) => {
-      if (step.by === side && step.shape === shape && seen++ === nth) act(step);
-    };
+    let wasInterrupted = releases.length === requests.length;
+    if (pair.work[point.side]) {
+      const isReached = (): boolean => stepNamed(log.work, point.side, point.after) !== undefined;
+      log.attribute(point.side);
+      yield* stage.drain([point.side], { stop: isReached });
+      wasInterrupted &&= isReached();
+    } else if (requests.length === 1) {
+      wasInterrupted &&= stage.pollPeriod !== undefined;
+      yield* sleep(run, begunAt + (stage.pollPeriod ?? 0) - point.offset - run.now);
+    }
+    const arrivalOf = (side: Side): Micros =>
+      run.now + Math.max(0, requests.indexOf(side)) * Math.abs(point.offset);
+    this.attributeToRunning(answers, serial, { A: arrivalOf("A"), B: arrivalOf("B") });
+    for (const [i, release] of releases.entries()) run.after(i * Math.abs(point.offset), release);
+    const outcome: Outcome = yield* stage.conclude(answers, stage.ownersOf(early, otherSide[early]));
+    return { ...outcome, wasInterrupted, expiries: [] };
   }
 
   private attributeToRunning(
@@ -259,47 +242,23 @@ export class Runner {
     arrivals: BySide<Micros>,
   ): void {
     const { log, run, service } = this.context;
-    log.attribute = (step) => {
-      const { host } = step.event;
-      const sides = (["A", "B"] as const).filter((side) => arrivals[side] <= run.now);
-      const onHost = sides.filter(
-        (side) => service.otherInstanceOf(host) === host || this.pair.requests[side].host === host,
+    const { work, requests, isDouble } = this.pair;
+    log.attribute((step) => {
+      const { host } = step;
+      const arrived = sides.filter((side) => arrivals[side] <= run.now);
+      const onHost = arrived.filter(
+        (side) =>
+          work[side] !== undefined || service.otherInstanceOf(host) === host || requests[side].host === host,
       );
-      const running = onHost.filter((side) => answers[side].endedAt === undefined);
+      const running = onHost.filter(
+        (side) => work[side] !== undefined || answers[side].endedAt === undefined,
+      );
       const candidates = (running.length > 0 ? running : onHost).map((side) => ({
         side,
         arrivedAt: arrivals[side],
-        traces: serial.flatMap(({ traces }) => (this.pair.isDouble ? [traces.A, traces.B] : [traces[side]])),
+        traces: serial.flatMap(({ traces }) => (isDouble ? [traces.A, traces.B] : [traces[side]])),
       }));
       return likelySide(step, log.steps, candidates);
-    };
-  }
-
-  private newExpiries(): Trial["expiries"] {
-    return this.context.data.stores.flatMap((store) =>
-      store instanceof RedisStore ? store.newExpiries() : [],
-    );
-  }
-
-  private *conclude(answers: BySide<Answer>): Task<Outcome> {
-    const { log, data, service } = this.context;
-    yield* service.finish(answers.A, answers.B);
-    yield* log.settle(this.quiet);
-    log.onStep = undefined;
-    log.attribute = () => undefined;
-    const [steps, exits] = [[...log.steps], [...this.context.exits]];
-    yield* service.start();
-    const changes = changedRows(this.pair.base, yield* data.capture());
-    const probed: Row[] = [];
-    for (const { request } of this.pair.probes) {
-      const answer = service.send(request);
-      yield* service.finish(answer);
-      probed.push({
-        table: `a later ${request.method} ${request.path}`,
-        cells: { status: answer.status, body: answer.body },
-      });
-    }
-    if (probed.length > 0) yield* log.settle(this.quiet);
-    return { answers, changes, probed, exits, steps };
+    });
   }
 }

@@ -56,12 +56,17 @@ export class Service {
     return this.hosts.find(({ name }) => name !== host && program(name) === program(host))?.name ?? host;
   }
 
+  get isDown(): boolean {
+    return this.down.size > 0;
+  }
+
   exited(host: string): void {
     this.down.add(host);
   }
 
-  kill(): void {
-    for (const { name: host } of this.hosts) {
+  /** @param hosts by default, all. */
+  kill(hosts: readonly string[] = this.hosts.map(({ name }) => name)): void {
+    for (const host of hosts) {
       this.run.cluster.crash(host as NodeId, "kill");
       this.down.add(host);
     }
@@ -114,12 +119,6 @@ export class Service {
       socket.write(encodeRequest(request));
     });
     return answer;
-  }
-
-  /** Gives up on the requests that get no response in time. */
-  *finish(...answers: readonly Answer[]): Task {
-    yield* until(this.run, responseWithin, () => answers.every(({ endedAt }) => endedAt !== undefined));
-    for (const answer of answers) if (answer.endedAt === undefined) answer.abandon();
   }
 }
 

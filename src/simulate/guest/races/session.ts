@@ -5,13 +5,14 @@ import type { ClientMachine } from "../run/client.ts";
 import type { RunState } from "../run/run-state.ts";
 import type { Supervisor } from "../run/supervisor.ts";
 import { clientName } from "../run/timeline.ts";
+import { Background } from "./background.ts";
 import type { Context } from "./context.ts";
 import { Data } from "./data.ts";
 import { Gate } from "./gate.ts";
 import { Search } from "./search.ts";
 import { Secrets } from "./secrets.ts";
 import { Service } from "./service.ts";
-import { StepLog } from "./steps.ts";
+import { StepLog } from "./step-log.ts";
 import { StoreError } from "./stores/store.ts";
 import { resultOf, sleep, startTask, type Task } from "./task.ts";
 
@@ -71,7 +72,8 @@ export class RaceSession {
     const { run, data, gate, secrets } = this;
     const service = new Service(run, supervisors, yield* resultOf<Guest>(machine.startIdle));
     const log = new StepLog(run, data.stores);
-    const context: Context = { run, machine, service, data, gate, log, secrets, exits: [] };
+    const background = new Background(run, log);
+    const context: Context = { run, machine, service, data, gate, log, background, secrets, exits: [] };
     let sentVersion = 0;
     const search: Search = new Search(context, this.plan, this.startedAt, () => {
       const { findings, ...counts } = search.result;
@@ -83,6 +85,7 @@ export class RaceSession {
     try {
       yield* sleep(run, startUpMicros);
       yield* data.open(supervisors, () => service.kill());
+      gate.search = context;
       run.timeline.onCall = (...call) => log.observe(...call);
       const failure = yield* search.run(() => {
         this.searching = context;

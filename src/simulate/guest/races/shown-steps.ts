@@ -3,7 +3,7 @@ import { abridgedSql } from "../../databases/sql-text.ts";
 import type { StaleRead } from "./cause.ts";
 import { commitOf } from "./points.ts";
 import type { RaceStep } from "./results.ts";
-import { resultOf, type Side, type Step, touched } from "./steps.ts";
+import { hasFailed, resultOf, type Side, type Step, touched } from "./steps.ts";
 
 const stepsMax = 40;
 /** Of the steps before the stale read. */
@@ -22,9 +22,8 @@ export function shownSteps(
   stale: StaleRead | undefined,
   differing: readonly string[],
 ): RaceStep[] {
-  const own = steps.filter(({ by }) => by !== undefined);
+  const own = withoutWaits(steps);
   const written = new Set(own.flatMap(({ writes, locks }) => [...writes, ...locks]));
-  const hasFailed = ({ event }: Step): boolean => event.kind === "statement" && event.end?.isError === true;
   const relevant = own.filter(
     (step) =>
       step.control !== undefined || hasFailed(step) || touched(step).some((table) => written.has(table)),
@@ -58,6 +57,47 @@ export function shownSteps(
   return [...page, ...more("A"), ...more("B")];
 }
 
+/** The writes before the crash, the one that it has prevented, and those after the restart. */
+export function crashSteps(steps: readonly Step[], missing: Step, differing: readonly string[]): RaceStep[] {
+  const effectsOf = (side: Side): Step[] =>
+    withoutWaits(steps).filter(
+      (step) => step.by === side && (step.writes.length > 0 || step.control !== undefined || hasFailed(step)),
+    );
+  const before = effectsOf("A");
+  const isLasting = (step: Step): boolean =>
+    step.kind === "http" || !/^rollback|^\(/.test(commitOf(step, before).shape);
+  const isRepeated = (step: Step): boolean =>
+    !step.isPoll &&
+    step.writes.some((table) => differing.includes(table)) &&
+    before.some((other) => other.shape === step.shape && isLasting(other));
+  const shown = (step: Step, side: Side): RaceStep => ({
+    side,
+    text: textOf(step),
+    result: resultText(step),
+    isStale: false,
+  });
+  return [
+    ...before
+      .filter(({ shape }) => !shape.startsWith("("))
+      .slice(-stepsMax / 2)
+      .map((step) => shown(step, "A")),
+    { ...shown(missing, "A"), result: "", mark: "missing write" },
+    ...effectsOf("B")
+      .slice(0, stepsMax / 2)
+      .map(
+        (step): RaceStep => ({ ...shown(step, "B"), ...(isRepeated(step) && { mark: "repeated write" }) }),
+      ),
+  ];
+}
+
+/** The steps of the sides. That a worker has woken up says nothing, nor does each further step of its queue. */
+function withoutWaits(steps: readonly Step[]): Step[] {
+  const own = steps.filter(({ by, isOfQueue, isBlocking }) => by !== undefined && !(isOfQueue && isBlocking));
+  return own.filter(
+    (step, i) => !(step.isOfQueue && !step.isPoll && own[i - 1]?.isOfQueue && own[i - 1]?.by === step.by),
+  );
+}
+
 /** Shows a step that a request repeats at once only for the first time. */
 function folded(steps: readonly Step[], stale: Step | undefined): RaceStep[] {
   const runs: Step[][] = [];
@@ -76,7 +116,10 @@ function folded(steps: readonly Step[], stale: Step | undefined): RaceStep[] {
   }));
 }
 
-function textOf({ event, kind }: Step): string {
+function textOf({ event, kind, shape, isOfQueue, isPoll }: Step): string {
+  if (isOfQueue) return isPoll ? "(takes a job from its queue)" : "(writes to the job queue)";
+  // The text of a script, or its hash, says less than its keys.
+  if (kind === "redis" && /^EVAL/.test(shape)) return oneLine(shape, valuesCharsMax);
   if (event.kind === "http")
     return oneLine(`${event.method} ${event.to}${event.path} ${event.body}`, textCharsMax);
   const text = oneLine(kind === "redis" ? event.text : abridgedSql(event.text), textCharsMax);
@@ -90,6 +133,7 @@ function resultText(step: Step): string {
   const result = resultOf(step) ?? "no result";
   const hasWaited = event.kind === "statement" && event.blockers !== undefined;
   const isEvident =
+    (step.isOfQueue && !hasFailed(step)) ||
     result === "'QUEUED'" ||
     (control !== undefined && /^'?(begin|start transaction|commit|rollback|ok)'?$/i.test(result));
   return `${hasWaited ? "waits for a lock, then " : ""}${isEvident ? "" : oneLine(result, valuesCharsMax)}`;

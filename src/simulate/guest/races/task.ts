@@ -34,7 +34,8 @@ export function* until(time: Time, limit: Micros, condition: () => boolean): Tas
   const deadline = time.now + limit;
   while (!condition()) {
     if (time.now >= deadline) return false;
-    yield* sleep(time, pollInterval);
+    // A long wait need not end as punctually as a short one.
+    yield* sleep(time, Math.max(pollInterval, (limit - (deadline - time.now)) / 200));
   }
   return true;
 }

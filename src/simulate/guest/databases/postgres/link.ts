@@ -42,8 +42,8 @@ export class Link {
     return sessions.map((session) => this.peers.get(session)?.connection ?? "a prepared transaction");
   }
 
-  open(session: SessionId, startup: Startup, address?: string): void {
-    this.send({ type: "open", session, startup, address, seed: this.ports.seed(session) });
+  open(session: SessionId, startup: Startup, address?: string, announces = false): void {
+    this.send({ type: "open", session, startup, address, announces, seed: this.ports.seed(session) });
   }
 
   /** An event that an effect causes is sent after the remaining effects. */

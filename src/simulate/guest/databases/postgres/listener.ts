@@ -77,6 +77,7 @@ export class Listener {
   /** @param socket `tcp`, or the TLS socket over it. */
   private accept(tcp: Socket, socket: Socket, startup: Startup, rest: Buffer): void {
     const { guest, link, ports } = this;
+    const { interceptor } = guest.host;
     const log = StatementLog.accepted(guest.host, tcp);
     const refusal = this.refusal(log.host);
     if (refusal !== undefined) {
@@ -90,7 +91,7 @@ export class Listener {
     };
     const act = (effect: Effect): void => {
       if (effect.type === "sync") {
-        if (!guest.host.interceptor?.holdsCommit(log.connection, () => guest.turn(commit))) commit();
+        if (!interceptor?.holdsCommit(log.connection, () => guest.turn(commit))) commit();
       } else if (effect.type === "closed") socket.end();
       else if (effect.type === "keep-alive") setKeepAlive(tcp, effect.options);
       else if (effect.type === "output" && socket.writable && !tcp.destroyed) {
@@ -107,7 +108,12 @@ export class Listener {
     const apply = (effect: Effect): void => {
       if (effect.type === "closed") this.sessions.delete(session);
       if (effect.type === "statement") statement = log.begin(effect.text, effect.parameters);
-      else if (effect.type === "connects") ports.connects(effect.database);
+      else if (effect.type === "announce") {
+        const { host, to, connection } = log;
+        const proceed = (): void => link.send({ type: "proceed", session });
+        if (!interceptor?.holdsStatement({ host, to, connection, text: effect.text, values: [] }, proceed))
+          proceed();
+      } else if (effect.type === "connects") ports.connects(effect.database);
       else if (effect.type === "uninterrupted") ports.uninterrupted(log.host, effect.sql, effect.code);
       else if (effect.type === "waits" && statement !== undefined)
         log.waits(statement, link.connectionNames(effect.blockers));
@@ -122,7 +128,7 @@ export class Listener {
       link.send({ type: "input", session, bytes: new Uint8Array(bytes) });
     this.sessions.add(session);
     socket.on("data", receive).on("close", () => link.send({ type: "disconnect", session }));
-    link.open(session, startup, tcp.remoteAddress?.replace("::ffff:", "") ?? "");
+    link.open(session, startup, tcp.remoteAddress?.replace("::ffff:", "") ?? "", interceptor !== undefined);
     if (rest.length > 0) receive(rest);
   }
 

@@ -35,9 +35,11 @@ export type SessionEvent = {
       readonly startup: Startup;
       readonly seed: number;
       readonly address: string | undefined;
+      /** Whether the session announces each statement. */
+      readonly announces: boolean;
     }
   | { readonly type: "input"; readonly bytes: Uint8Array }
-  | { readonly type: "disconnect" | "synced" | "timer" | "cancel" }
+  | { readonly type: "disconnect" | "proceed" | "synced" | "timer" | "cancel" }
 );
 
 export type ServerEvent =
@@ -52,6 +54,8 @@ export type ServerEvent =
 
 export type Effect =
   | { readonly type: "output"; readonly bytes: Uint8Array; readonly hasCommitted: boolean }
+  /** The session waits for `proceed` before it executes this statement. */
+  | { readonly type: "announce"; readonly text: string }
   /** The session waits for `synced` before it commits. */
   | { readonly type: "sync" }
   /** Replaces the session's timer. Infinity cancels it. */

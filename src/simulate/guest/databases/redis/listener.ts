@@ -3,7 +3,7 @@ import type * as Net from "node:net";
 import type * as Tls from "node:tls";
 import type { Guest } from "../../guest.ts";
 import { formatValue, StatementLog } from "../statement-log.ts";
-import type { Core, Result } from "./library-types.ts";
+import type { Command, Core, Result } from "./library-types.ts";
 import { commandText, errorText, plainReply } from "./replies.ts";
 import type { RedisServer } from "./server.ts";
 
@@ -75,29 +75,66 @@ export class Listener {
       push: send,
       close: () => this.#output.push(() => socket.end()),
     });
+    const { host, to, connection } = log;
+    const holds = (frame: Command, release: () => void): boolean =>
+      this.#guest.host.interceptor?.holdsStatement(
+        { host, to, connection, text: commandText(frame), values: frame.args },
+        () => this.#guest.turn(release),
+      ) === true;
+    const submit = (frame: Command): void => {
+      const text = commandText(frame);
+      const entry = greeting.test(text) ? undefined : log.begin(text, [], frame.args);
+      const done = (result: Result, refused: string | undefined): void => {
+        if (refused !== undefined)
+          this.#output.push(() => this.#guest.refuse(`the Redis command ${refused}`));
+        send(result);
+        if (entry === undefined) return;
+        if (result.value.kind === "error") log.failed(entry, errorText(result.value));
+        else log.succeeded(entry, formatValue(plainReply(result.value)));
+      };
+      server.submit(client, { ...frame, done, isHeld: this.#wakeUpHold((release) => holds(frame, release)) });
+    };
+    /** Not empty only while the interceptor holds the first one. */
+    const waiting: Command[] = [];
+    const submitWaiting = (): void => {
+      while (waiting[0] !== undefined && !holds(waiting[0], release)) submit(waiting.shift() as Command);
+    };
+    const release = (): void => {
+      this.#beforeCommands();
+      for (const frame of waiting.splice(0, 1)) submit(frame);
+      submitWaiting();
+      this.#flush();
+    };
     const decoder = new core.Resp2CommandDecoder();
-    for (const event of ["end", "error", "close"]) socket.on(event, () => server.disconnect(client));
+    for (const event of ["end", "error", "close"])
+      socket.on(event, () => {
+        waiting.length = 0;
+        server.disconnect(client);
+      });
     socket.on("data", (bytes: Buffer) => {
       const { frames, error } = decoder.push(bytes);
       this.#beforeCommands();
-      for (const frame of frames) {
-        const text = commandText(frame);
-        const entry = greeting.test(text) ? undefined : log.begin(text, [], frame.args);
-        const done = (result: Result, refused: string | undefined): void => {
-          if (refused !== undefined)
-            this.#output.push(() => this.#guest.refuse(`the Redis command ${refused}`));
-          send(result);
-          if (entry === undefined) return;
-          if (result.value.kind === "error") log.failed(entry, errorText(result.value));
-          else log.succeeded(entry, formatValue(plainReply(result.value)));
-        };
-        server.submit(client, { ...frame, done });
-      }
+      for (const frame of frames) if (waiting.push(frame) === 1) submitWaiting();
       if (error !== undefined) {
         send(core.RedisResult.error(error.message, "ERR"));
         server.disconnect(client);
       }
       this.#flush();
     });
+  }
+
+  /** @returns the `isHeld` of a request. The interceptor is asked once for each time that its key is ready. */
+  #wakeUpHold(holds: (release: () => void) => boolean): () => boolean {
+    let state: "asks" | "held" | "released" = "asks";
+    const release = (): void => {
+      state = "released";
+      this.#server.tick();
+      state = "asks";
+      this.#flush();
+    };
+    return () => {
+      if (state === "asks" && holds(release)) state = "held";
+      return state === "held";
+    };
   }
 }

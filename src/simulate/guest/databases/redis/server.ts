@@ -13,6 +13,8 @@ export interface SavedData {
 export interface Request extends Command {
   /** @param refused the name of a command that it has used, and that is not simulated. */
   done(result: Result, refused: string | undefined): void;
+  /** Asked when it has blocked, and its key is ready. It stays blocked if the answer is true. */
+  isHeld?(): boolean;
 }
 
 export interface Peer {
@@ -158,10 +160,12 @@ export class RedisServer {
 
   #resumeBlocked(): boolean {
     for (const [{ session, requests }, wait] of this.#blocked) {
-      const { command, args } = requests[0] as Request;
+      const { command, args, isHeld } = requests[0] as Request;
       const name = `${command}`.toLowerCase();
       const isReady =
-        (wait.isKeyWritten && args.some((key) => session.db.getType(key) === awaitedType(name))) ||
+        (wait.isKeyWritten &&
+          args.some((key) => session.db.getType(key) === awaitedType(name)) &&
+          !isHeld?.()) ||
         (name === "xreadgroup" && isGroupMissing(session.db, args));
       if (!isReady && wait.deadlineMs > this.#library.nowMs()) continue;
       session.db.activeNotifyCommand = name;

@@ -91,12 +91,14 @@ export class LockStep implements SessionContext {
         const opened = new Session(event.session, event.address, this.cluster.connect(startup), this);
         this.effects.push([opened.id, { type: "connects", database: startup.parameters["database"] ?? "" }]);
         this.sessions.set(opened.id, opened);
-        return opened.open(event.seed);
+        return opened.open(event.seed, event.announces);
       }
       case "input":
         return session?.conversation.requests.push(event.bytes);
       case "disconnect":
         return session?.onDisconnect();
+      case "proceed":
+        return session?.onProceed();
       case "synced":
         return session?.onSynced();
       case "timer":

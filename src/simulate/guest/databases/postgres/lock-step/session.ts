@@ -20,6 +20,7 @@ import { type Deadlock, findDeadlock } from "./deadlocks.ts";
 import { canceled, terminated, timeoutErrors } from "./errors.ts";
 import { type Mailbox, timestamp } from "./mailbox.ts";
 import type { Monitor } from "./monitor.ts";
+import type { Request } from "./requests.ts";
 
 /** What the sessions of one server share. */
 export interface SessionContext extends ConversationContext {
@@ -65,6 +66,9 @@ export class Session {
   private pause: Pause | undefined;
   /** A cancellation that arrived during `pause`. */
   private deferredCancel: Report | undefined;
+  private announces = false;
+  /** The request that waits for `proceed`. The state is `idle` meanwhile. */
+  private announced: Request | undefined;
 
   constructor(id: SessionId, address: string | undefined, backend: Backend, context: SessionContext) {
     this.address = address;
@@ -85,7 +89,8 @@ export class Session {
   }
 
   /** @param seed a 32-bit integer. */
-  async open(seed: number): Promise<void> {
+  async open(seed: number, announces: boolean): Promise<void> {
+    this.announces = announces;
     await this.run(() => undefined);
     if (!this.isClosed) await this.backend.query(`set seed = ${(seed >>> 0) / 2 ** 32}`);
   }
@@ -93,26 +98,41 @@ export class Session {
   /** Runs the client's next request. @returns false if the session is busy or has none. */
   async advance(): Promise<boolean> {
     const { conversation } = this;
-    if (this.state !== "idle") return false;
+    if (this.state !== "idle" || this.announced !== undefined) return false;
     this.context.active = this;
     const request = conversation.requests.next(conversation.isInBlock);
     if (request === undefined) return false;
     if (request === "terminate") await this.terminate();
-    else {
-      conversation.begin(request);
-      const isPipelined = this.address !== undefined && this.completedAt === this.context.now.monotonic;
-      if (request.commits) this.wait("syncing");
-      else if (request.executes && isPipelined) this.wait("pausing");
-      else await this.run(() => conversation.send());
-    }
+    else if (this.announces && request.executes) {
+      this.announced = request;
+      this.emit({ type: "announce", text: request.statement?.text ?? "" });
+      return false;
+    } else await this.begin(request);
     return true;
+  }
+
+  async onProceed(): Promise<void> {
+    const { announced } = this;
+    this.announced = undefined;
+    this.context.active = this;
+    if (announced !== undefined && !this.isClosed) await this.begin(announced);
+  }
+
+  private async begin(request: Request): Promise<void> {
+    const { conversation } = this;
+    conversation.begin(request);
+    const isPipelined = this.address !== undefined && this.completedAt === this.context.now.monotonic;
+    if (request.commits) this.wait("syncing");
+    else if (request.executes && isPipelined) this.wait("pausing");
+    else await this.run(() => conversation.send());
   }
 
   async onSynced(): Promise<void> {
     if (this.state === "syncing") await this.resume();
   }
 
-  onDisconnect(): void {
+  async onDisconnect(): Promise<void> {
+    if (this.announced !== undefined) return this.terminate();
     const { requests, timers, statementAt } = this.conversation;
     requests.disconnect();
     timers.expireNextPeriod(

@@ -1,0 +1,80 @@
+/** Records the background work that follows a request of the script. */
+import { type Micros, second } from "../../../core/base/units.ts";
+import type { Context } from "./context.ts";
+import { changedRows, type State } from "./data.ts";
+import { quietMin, type Step } from "./steps.ts";
+import type { Task } from "./task.ts";
+
+export interface Work {
+  /**
+   * - `continuation`: what the request's own code does after the response. It exists only in memory.
+   * - `job`: what workers do for it.
+   * - `late`: the same for delayed jobs and slow workers, for which the script does not wait.
+   */
+  readonly kind: "continuation" | "job" | "late";
+  readonly steps: readonly Step[];
+  /** The data in which it is waiting. For a continuation, the data before its request, which has to be sent again. */
+  readonly base: State;
+  readonly tasks: number;
+  /** After this long without a step, a task is over. */
+  readonly quiet: Micros;
+}
+
+export interface Aftermath {
+  /** Those before the response. If it `lingers`, also those after it. */
+  readonly steps: readonly Step[];
+  /** Whether it writes after its response what it has read before, so that the response does not end the request. */
+  readonly lingers: boolean;
+  /** The search adds `late` work once it has found that. */
+  readonly work: Partial<Record<Work["kind"], Work>>;
+  readonly quiet: Micros;
+}
+
+/** Work is noticed if it pauses for less than this. A job that its queue shows as running may take longer. */
+export const recordingQuiet: Micros = second;
+const runningJobWithin: Micros = 60 * second;
+
+/** Call it at the response, while the workers are held. */
+export function* recordAftermath(context: Context, base: State, respondedAt: Micros): Task<Aftermath> {
+  const { data, log, background } = context;
+  const atResponse = yield* data.capture();
+  yield* log.settle(recordingQuiet);
+  const isBefore = ({ event, isBlocking }: Step): boolean => event.at <= respondedAt && !isBlocking;
+  const head = log.steps.filter((step) => step.by !== undefined && isBefore(step));
+  const later = (): Step[] => log.steps.filter((step) => step.by !== undefined && !isBefore(step));
+  // A poll of SQLite cannot be held, so a job may have run already.
+  const pollAt = later().findIndex(({ isPoll }) => isPoll);
+  const continuation = later().slice(0, pollAt < 0 ? undefined : pollAt);
+  const beforeJobs = pollAt < 0 ? yield* data.capture() : atResponse;
+  let tasks = Number(pollAt >= 0) + (yield* background.drain({ quiet: recordingQuiet, owners: ["A"] }));
+  const jobs = log.queues.jobsIn(changedRows(base, yield* data.capture()));
+  if (jobs.some(({ state }) => state === "running"))
+    tasks += yield* background.drain({ quiet: runningJobWithin, owners: ["A"] });
+  const job = later().slice(continuation.length);
+  const quiet = quietAfter(respondedAt, later());
+  const lingers = writesWhatWasRead(head, continuation);
+  const work: Aftermath["work"] = {};
+  if (!lingers && continuation.some(log.isBusiness))
+    work.continuation = { kind: "continuation", steps: continuation, base, tasks: 1, quiet };
+  if (job.some(log.isBusiness)) work.job = { kind: "job", steps: job, base: beforeJobs, tasks, quiet };
+  return { steps: lingers ? [...head, ...continuation] : head, lingers, work, quiet };
+}
+
+/** Longer than any pause within the tasks to which these steps belong. */
+export function quietAfter(from: Micros, steps: readonly Step[]): Micros {
+  const pauses = steps.map(({ event, isPoll }, i) => {
+    const previous = steps[i - 1]?.event;
+    return isPoll || (steps[i]?.control === "begin" && steps[i + 1]?.isPoll)
+      ? 0
+      : event.at - (previous?.end?.at ?? from);
+  });
+  return quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);
+}
+
+function writesWhatWasRead(head: readonly Step[], later: readonly Step[]): boolean {
+  const unchecked = new Set(head.flatMap(({ reads }) => reads));
+  return later.some(({ reads, writes }) => {
+    for (const table of reads) unchecked.delete(table);
+    return writes.some((table) => unchecked.has(table));
+  });
+}

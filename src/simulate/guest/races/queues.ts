@@ -1,0 +1,82 @@
+/**
+ * How BullMQ, pg-boss and Graphile Worker store their jobs. The search runs any background work without knowing that.
+ * It needs it only to leave a queue's bookkeeping out of comparisons, and to name the jobs that have not run.
+ */
+import type { Changes, Footprint, Row } from "./stores/store.ts";
+
+/** A job that has not completed. */
+export interface Job {
+  readonly queue: string;
+  readonly state: "waiting" | "running" | "failed";
+  /** In milliseconds since 1970. */
+  readonly dueAt: number;
+}
+
+const sqlSchema = /^([^:]+:)?(pgboss|graphile_worker)\./;
+const pgBossStates: Readonly<Record<string, Job["state"]>> = {
+  created: "waiting",
+  retry: "waiting",
+  active: "running",
+  failed: "failed",
+};
+
+export class Queues {
+  /** Of the Redis keys of each queue, such as `cache:bull:mail:`. Applications choose their own. */
+  private readonly prefixes = new Set<string>();
+
+  learn({ writes }: Footprint): void {
+    for (const table of writes) {
+      const prefix = /^(.*:)wait$/s.exec(table)?.[1];
+      if (prefix !== undefined && ["id", "active"].some((name) => writes.includes(prefix + name)))
+        this.prefixes.add(prefix);
+      // The script that adds a delayed job declares no list.
+      const delayed = /^(.*:)delayed$/s.exec(table)?.[1];
+      if (delayed !== undefined && ["id", "meta"].every((name) => writes.includes(delayed + name)))
+        this.prefixes.add(delayed);
+    }
+  }
+
+  readonly isBookkeeping = (table: string): boolean =>
+    sqlSchema.test(table) || this.prefixOf(table) !== undefined;
+
+  /** The jobs that these changes have added or changed. */
+  jobsIn({ added }: Changes<Row>): Job[] {
+    return added.flatMap((row) => this.jobOf(row) ?? []);
+  }
+
+  /** Replaces the bookkeeping with a row for each job that has not completed. */
+  withoutBookkeeping(rows: readonly Row[]): Row[] {
+    return rows.flatMap((row) => {
+      if (!this.isBookkeeping(row.table)) return row;
+      const job = this.jobOf(row);
+      return job === undefined ? [] : { table: `the queue ${job.queue}`, cells: { job: job.state } };
+    });
+  }
+
+  private prefixOf(table: string): string | undefined {
+    return this.prefixes.values().find((prefix) => table.startsWith(prefix));
+  }
+
+  private jobOf({ table, cells }: Row): Job | undefined {
+    const prefix = this.prefixOf(table);
+    if (prefix !== undefined) return bullJob(prefix.split(":").at(-2) ?? "", cells);
+    if (!sqlSchema.test(table)) return undefined;
+    if ("start_after" in cells && !/\.archive$/.test(table)) {
+      const [queue, state] = [`${cells["name"]}`, pgBossStates[`${cells["state"]}`]];
+      if (state === undefined || queue.startsWith("__pgboss__")) return undefined;
+      return { queue, state, dueAt: Date.parse(`${cells["start_after"]}`) };
+    }
+    if (!("run_at" in cells && "payload" in cells)) return undefined;
+    const hasFailed = Number(cells["attempts"]) >= Number(cells["max_attempts"]);
+    const state = cells["locked_at"] !== null ? "running" : hasFailed ? "failed" : "waiting";
+    return { queue: "graphile_worker", state, dueAt: Date.parse(`${cells["run_at"]}`) };
+  }
+}
+
+function bullJob(queue: string, cells: Row["cells"]): Job | undefined {
+  const has = (field: string): boolean => `[${field}]` in cells;
+  if (!has("opts") || (has("finishedOn") && has("returnvalue"))) return undefined;
+  const isRunning = has("processedOn") && !has("failedReason");
+  const state = has("finishedOn") ? "failed" : isRunning ? "running" : "waiting";
+  return { queue, state, dueAt: Number(cells["[timestamp]"]) + Number(cells["[delay]"] ?? 0) };
+}

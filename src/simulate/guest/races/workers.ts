@@ -1,0 +1,91 @@
+/** What the service does while it gets no request. A statement that recurs then is a worker's poll, or a heartbeat. */
+import { type Micros, second } from "../../../core/base/units.ts";
+import { conflicts, hasFoundNothing, resultOf, type Step } from "./steps.ts";
+import type { Footprint } from "./stores/store.ts";
+import type { Time } from "./task.ts";
+
+interface Routine {
+  readonly step: Step;
+  /** The longest time between two of its statements. */
+  readonly period: Micros;
+  /** The result of a poll that finds nothing. Undefined for a heartbeat, whose results vary. */
+  readonly idleResult: string | undefined;
+  /** When it last began a round of statements. */
+  sentAt: Micros;
+}
+
+/** A worker with a longer period is slow. The script's next request does not wait for it. */
+export const promptPeriodMax: Micros = 11 * second;
+const roundMax: Micros = second;
+
+export class Workers {
+  private readonly time: Time;
+  /** By shape. */
+  private readonly routines = new Map<string, Routine>();
+
+  constructor(time: Time) {
+    this.time = time;
+  }
+
+  get exist(): boolean {
+    return this.routines.size > 0;
+  }
+
+  /** @param idle the steps of the service until now. */
+  learn(idle: readonly Step[]): void {
+    for (const [shape, steps] of Map.groupBy(idle, (step) => step.shape)) {
+      const [step, last] = [steps[0], steps.at(-1)] as [Step, Step];
+      const period = steps.reduce(
+        (max, { event }, i) => Math.max(max, event.at - (steps[i - 1] ?? step).event.at),
+        0,
+      );
+      if (step.control !== undefined || this.time.now - last.event.at > 2 * period) continue;
+      const [result = "null", ...others] = new Set(
+        steps.filter((one) => !hasFoundNothing(one)).map(resultOf),
+      );
+      const idleResult = others.length === 0 ? result : undefined;
+      this.routines.set(shape, { step, period, idleResult, sentAt: last.event.at });
+    }
+  }
+
+  /** A request may send the same statement as a slow worker, so that one counts only when it is due. */
+  isRoutine({ shape, isBlocking }: Footprint): boolean {
+    const routine = this.routines.get(shape);
+    if (routine === undefined) return isBlocking === true;
+    const elapsed = this.time.now - routine.sentAt;
+    return routine.period <= promptPeriodMax || elapsed < roundMax || elapsed > routine.period / 2;
+  }
+
+  noteSent({ shape }: Step): void {
+    const routine = this.routines.get(shape);
+    if (routine !== undefined && this.time.now - routine.sentAt >= roundMax) routine.sentAt = this.time.now;
+  }
+
+  isSlow({ shape, isBlocking }: Footprint): boolean {
+    return !isBlocking && (this.routines.get(shape)?.period ?? 0) > promptPeriodMax;
+  }
+
+  isHeartbeat({ shape }: Footprint): boolean {
+    return this.routines.has(shape) && this.routines.get(shape)?.idleResult === undefined;
+  }
+
+  hasFoundWork(poll: Step): boolean {
+    const isUsual = resultOf(poll) === this.routines.get(poll.shape)?.idleResult;
+    return !isUsual && !hasFoundNothing(poll) && !this.isHeartbeat(poll);
+  }
+
+  /** The polls that may find something after these steps. */
+  pollsAfter(steps: readonly Footprint[]): Pick<Routine, "step" | "period">[] {
+    return [...this.routines.values()].filter(({ step }) => !this.isHeartbeat(step) && mayFind(step, steps));
+  }
+}
+
+/** Whether a poll may find what these steps have left, or is one of them. */
+export function mayFind(poll: Footprint, steps: readonly Footprint[]): boolean {
+  return steps.some(
+    (step) =>
+      step.shape === poll.shape ||
+      step.unknown === "writes" ||
+      (step.writes.length > 0 && (poll.unknown !== undefined || conflicts(poll, step))),
+  );
+}
