@@ -121,7 +121,7 @@ export function coverage(summary: RaceSummary): string[] {
     `${count(requests, "request")}: ${count(tried, "pair")} tried in ${count(trials, "trial")}, ${skipped} skipped, ${notJudged.length} not judged.`,
     ...(error === undefined ? [] : [`The search has stopped. ${error}`]),
     ...(remaining === 0 ? [] : [`The search stopped before it had finished ${count(remaining, "pair")}.`]),
-    ...(notJudged.length === 0 ? [] : ["Not judged, because state outside the databases affects them:"]),
+    ...(notJudged.length === 0 ? [] : ["Not judged, because their serial runs could not be repeated:"]),
     ...more(notJudged, listedMax).map((line) => `  ${line}`),
     ...(masked.length === 0
       ? []

@@ -164,8 +164,8 @@ export class Examination {
         step.by !== point.side && step.by !== undefined && step.connection === held?.connection;
       if (held?.kind === "redis" && trial.steps.some(blocks))
         this.gaps.set(
-          `some interleavings of ${this.subject}`,
-          "They share a connection to Redis, so holding one delays the other. Run two instances of the service.",
+          "the races that a shared Redis connection can hide",
+          "Holding one request delays the other on that connection. Run two instances of the service.",
         );
     }
     // A key that the side sets with a time to live, and deletes before it ends, is a lock.
