@@ -139,6 +139,18 @@ describe("findRaces and background work", () => {
       expect(warnings[0]).to.include("delayed by more than an hour");
     });
 
+  it("leaves a worker's polls out of the report of a script that fails", async () => {
+    async function client() {
+      await fetch("http://app/usage", { method: "POST" });
+      await new Promise((resolve) => setTimeout(resolve, 20_000));
+      throw new Error("not what the script expected");
+    }
+    const { message } = await run("poller", [], { client }).catch((error) => error);
+    // Those of the first two seconds remain.
+    expect(message.split("UPDATE 0").length, message).to.be.below(5);
+    expect(message).to.include("POST /usage");
+  });
+
   it("searches a worker that polls once a minute", async () => {
     const summary = await run("poller", ["/orders", "/cancel/:id"], { env: { PERIOD_MS: "50000" } });
     expect(allNames(summary), summary.report).to.include("POST /orders (later job): orders");

@@ -23,6 +23,12 @@ const description = [process.env.ROLE, process.env.REGION, ...process.argv.slice
 const register = () => pool.query("insert into started values ($1)", [description]).catch(() => setTimeout(register, 100));
 register();
 setInterval(() => {}, 60_000);`,
+    "transfer.cjs": `${pool}
+require("node:http").createServer(async (request, response) => {
+  for (const worker of request.method === "POST" ? ["debit", "credit"] : [])
+    await pool.query("insert into started values ($1)", [worker]);
+  response.end();
+}).listen(3000);`,
     "broken.cjs": 'throw new Error("no licence")',
     "script.mjs": `export default async ({ data: { url } }) => {
   throw new Error("workers: " + (await (await fetch(url)).text()) + ".");
@@ -44,6 +50,19 @@ setInterval(() => {}, 60_000);`,
   it("searches a service whose worker listens on no port", () => {
     const { status, stdout, stderr } = races("--requests=order.mjs", "--worker=worker.cjs");
     expect([status, stdout.includes('Race "POST /: orders"')], stdout + stderr).to.deep.equal([1, true]);
+  });
+
+  it("searches crashes only with --crashes", () => {
+    const search = (...args: string[]) =>
+      spawnSync(process.execPath, [...command.with(-1, "transfer.cjs"), "--requests=order.mjs", ...args], {
+        encoding: "utf8",
+      });
+    expect(search().status).to.equal(0);
+    const { status, stdout } = search("--crashes");
+    expect([status, stdout.includes('Crash "POST /: started after a crash"')], stdout).to.deep.equal([
+      1,
+      true,
+    ]);
   });
 
   it("suggests the worker of package.json", () => {

@@ -53,10 +53,11 @@ export class RaceSession {
     return true;
   }
 
-  /** The timeline of a search that has completed is of no use. */
+  /** The timeline of a search that has completed is of no use, and neither are the polls of its workers. */
   withoutCredentials(outcome: RunOutcome): RunOutcome {
     const { secrets } = this;
-    const timeline = outcome.failure === undefined ? [] : outcome.timeline;
+    const isNews = (event: object): boolean => this.gate.search?.log.idleEvents.has(event) !== true;
+    const timeline = outcome.failure === undefined ? [] : outcome.timeline.filter(isNews);
     // The requests of the setup were not recorded.
     for (const event of timeline)
       if (event.kind === "http") for (const part of [event, event.response ?? event]) secrets.learn(part);

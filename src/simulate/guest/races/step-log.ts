@@ -21,6 +21,8 @@ export class StepLog {
   readonly queues: Queues = new Queues();
   /** One step of each shape that has ever written, other than a worker's routine. */
   readonly writers: Map<string, Step> = new Map();
+  /** The events of the polls that have found nothing, and of the idle service. */
+  readonly idleEvents: WeakSet<object> = new WeakSet();
   onStep: ((step: Step) => void) | undefined;
   private readonly time: Time;
   private readonly stores: readonly Store[];
@@ -77,6 +79,7 @@ export class StepLog {
     // Workers and requests begin and end transactions alike, so these belong to the statements between them.
     if (isPoll) {
       this.workers.noteSent(step);
+      this.idleEvents.add(event);
       // A connection that has ended leaves its poll without a result.
       for (const [oldest] of this.openPolls.size < openPollsMax ? [] : this.openPolls.entries().take(1))
         this.openPolls.delete(oldest);
@@ -134,6 +137,7 @@ export class StepLog {
     while (this.time.now < from + idleWatchMax && this.steps.length < idleStepsMax)
       yield* sleep(this.time, second);
     this.workers.learn(this.steps);
+    for (const { event } of this.steps) this.idleEvents.add(event);
     this.writers.clear();
   }
 
@@ -153,6 +157,7 @@ export class StepLog {
     step.by = this.ownerOf(step);
     if (begin !== undefined) begin.by = step.by;
     this.worked.push(step);
+    this.idleEvents.delete(step.event);
   }
 
   private examinePolls(): void {

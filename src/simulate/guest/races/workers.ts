@@ -1,11 +1,13 @@
 /** What the service does while it gets no request. A statement that recurs then is a worker's poll, or a heartbeat. */
 import { type Micros, second } from "../../../core/base/units.ts";
-import { conflicts, hasFoundNothing, resultOf, type Step } from "./steps.ts";
+import { type Call, conflicts, hasFoundNothing, resultOf, type Step } from "./steps.ts";
 import type { Footprint } from "./stores/store.ts";
 import type { Time } from "./task.ts";
 
 interface Routine {
   readonly step: Step;
+  /** Those that send it. On any other, the same statement is a request's. */
+  readonly hosts: ReadonlySet<string>;
   /** The longest time between two of its statements. */
   readonly period: Micros;
   /** The result of a poll that finds nothing. Undefined for a heartbeat, whose results vary. */
@@ -44,14 +46,20 @@ export class Workers {
         steps.filter((one) => !hasFoundNothing(one)).map(resultOf),
       );
       const idleResult = others.length === 0 ? result : undefined;
-      this.routines.set(shape, { step, period, idleResult, sentAt: last.event.at });
+      this.routines.set(shape, {
+        step,
+        hosts: new Set(steps.map(({ host }) => host)),
+        period,
+        idleResult,
+        sentAt: last.event.at,
+      });
     }
   }
 
   /** A request may send the same statement as a slow worker, so that one counts only when it is due. */
-  isRoutine({ shape, isBlocking }: Footprint): boolean {
+  isRoutine({ shape, isBlocking, host }: Call): boolean {
     const routine = this.routines.get(shape);
-    if (routine === undefined) return isBlocking === true;
+    if (!routine?.hosts.has(host)) return isBlocking === true;
     const elapsed = this.time.now - routine.sentAt;
     return routine.period <= promptPeriodMax || elapsed < roundMax || elapsed > routine.period / 2;
   }
