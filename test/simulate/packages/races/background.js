@@ -48,7 +48,10 @@ const jobs = {
     await one("update orders set status = 'packed' where id = $1 and status = 'paid'", id);
     await add({ type: "dispatch", id });
   },
-  dispatch: ({ id }) => one("update orders set status = 'shipped' where id = $1 and status = 'packed'", id),
+  async dispatch({ id }) {
+    await one("select status from orders where id = $1", id);
+    await one("update orders set status = 'shipped' where id = $1 and status = 'packed'", id);
+  },
 };
 const add = await queues[QUEUE](
   ROLE === "app" ? undefined : async (job) => void (await jobs[job.type](job)),
