@@ -45,7 +45,8 @@ export function failureOf({
     ...(races > 0 ? [count(races, "race")] : []),
     ...(crashes > 0 ? [count(crashes, "crash fault")] : []),
   ];
-  if (found.length > 0) return `Found ${found.join(" and ")}.`;
+  if (found.length > 0)
+    return `Found ${found.join(" and ")}${error === undefined ? "" : ", before an error stopped the search"}.`;
   if (error !== undefined) return "The search has stopped before it was complete.";
   if (trials > 0 && pairs.tried > 0)
     return incomplete.length === 0
@@ -102,7 +103,7 @@ export function racesText(
       ...(findings.every(isNote)
         ? []
         : [`To tolerate a finding, pass its name to \`${origin.acceptOption}\`.`]),
-      ...(summary.incomplete.length === 0 || summary.pairs.tried === 0
+      ...(summary.incomplete.length === 0 || summary.pairs.tried === 0 || summary.error !== undefined
         ? []
         : [
             `To tolerate an incomplete search, pass ${quoted(summary.incomplete)} to \`${origin.acceptOption}\`.`,
@@ -115,7 +116,7 @@ export function racesText(
 
 /** How much was tested. */
 export function coverage(summary: RaceSummary): string[] {
-  const { requests, pairs, trials, masked, uncompared, warnings, accepted, error } = summary;
+  const { requests, pairs, trials, work, masked, uncompared, warnings, accepted, error } = summary;
   const { tried, skipped, notJudged, remaining } = pairs;
   return [
     `${count(requests, "request")}: ${count(tried, "pair")} tried in ${count(trials, "trial")}, ${skipped} skipped, ${notJudged.length} not judged.`,
@@ -123,6 +124,7 @@ export function coverage(summary: RaceSummary): string[] {
     ...(remaining === 0 ? [] : [`The search stopped before it had finished ${count(remaining, "pair")}.`]),
     ...(notJudged.length === 0 ? [] : ["Not judged, because their serial runs could not be repeated:"]),
     ...more(notJudged, listedMax).map((line) => `  ${line}`),
+    ...(work.length === 0 ? [] : [`Background work: ${more(work, listedMax).join(", ")}.`]),
     ...(masked.length === 0
       ? []
       : [`Masked, because they vary by themselves: ${more(masked, maskedMax).join(", ")}.`]),

@@ -1,17 +1,18 @@
 /** Records the background work that follows a request of the script. */
 import { type Micros, second } from "../../../core/base/units.ts";
+import { tasksPerDrainMax } from "./background.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type State } from "./data.ts";
 import { quietMin, type Step } from "./steps.ts";
-import type { Task } from "./task.ts";
+import { type Task, until } from "./task.ts";
 
 export interface Work {
   /**
    * - `continuation`: what the request's own code does after the response. It exists only in memory.
    * - `job`: what workers do for it.
-   * - `late`: the same for delayed jobs and slow workers, for which the script does not wait.
+   * - `slow` and `delayed`: the same for workers that poll seldom, and for delayed jobs. The script waits for neither.
    */
-  readonly kind: "continuation" | "job" | "late";
+  readonly kind: "continuation" | "job" | "slow" | "delayed";
   readonly steps: readonly Step[];
   /** The data in which it is waiting. For a continuation, the data before its request, which has to be sent again. */
   readonly base: State;
@@ -25,18 +26,22 @@ export interface Aftermath {
   readonly steps: readonly Step[];
   /** Whether it writes after its response what it has read before, so that the response does not end the request. */
   readonly lingers: boolean;
-  /** The search adds `late` work once it has found that. */
+  /** The search adds slow and delayed work once it has found that. */
   readonly work: Partial<Record<Work["kind"], Work>>;
   readonly quiet: Micros;
 }
 
-/** Work is noticed if it pauses for less than this. A job that its queue shows as running may take longer. */
+/** Most tasks pause for less than this. */
 export const recordingQuiet: Micros = second;
-const runningJobWithin: Micros = 60 * second;
+/** Work is noticed if it pauses for less than this. A job that its queue shows as running may take longer. */
+const pauseMax: Micros = 4 * second;
+const pausesMax = 20;
+/** The next request is held meanwhile, and Node.js closes a connection that is silent for a minute. */
+const runningJobWithin: Micros = 40 * second;
 
 /** Call it at the response, while the workers are held. */
 export function* recordAftermath(context: Context, base: State, respondedAt: Micros): Task<Aftermath> {
-  const { data, log, background } = context;
+  const { run, data, log, background } = context;
   const atResponse = yield* data.capture();
   yield* log.settle(recordingQuiet);
   const isBefore = ({ event, isBlocking }: Step): boolean => event.at <= respondedAt && !isBlocking;
@@ -44,12 +49,22 @@ export function* recordAftermath(context: Context, base: State, respondedAt: Mic
   const later = (): Step[] => log.steps.filter((step) => step.by !== undefined && !isBefore(step));
   // A poll of SQLite cannot be held, so a job may have run already.
   const pollAt = later().findIndex(({ isPoll }) => isPoll);
-  const continuation = later().slice(0, pollAt < 0 ? undefined : pollAt);
   const beforeJobs = pollAt < 0 ? yield* data.capture() : atResponse;
   let tasks = Number(pollAt >= 0) + (yield* background.drain({ quiet: recordingQuiet, owners: ["A"] }));
-  const jobs = log.queues.jobsIn(changedRows(base, yield* data.capture()));
-  if (jobs.some(({ state }) => state === "running"))
-    tasks += yield* background.drain({ quiet: runningJobWithin, owners: ["A"] });
+  const watchedFor = (): Micros => run.now - Math.max(respondedAt, log.activeAt());
+  for (let round = 0; round < pausesMax && tasks < tasksPerDrainMax && watchedFor() < pauseMax; round++) {
+    const { length } = log.work;
+    yield* until(run, pauseMax - watchedFor(), () => log.work.length > length);
+    if (log.work.length > length) tasks += yield* background.drain({ quiet: recordingQuiet, owners: ["A"] });
+  }
+  const isRunning = (state: State): boolean =>
+    log.queues.jobsIn(changedRows(base, state)).some((job) => job.state === "running");
+  while (run.now < respondedAt + runningJobWithin && isRunning(yield* data.capture()))
+    tasks += yield* background.drain({ quiet: recordingQuiet, owners: ["A"] });
+  const firstPoll = later().findIndex(
+    ({ isPoll }, i, steps) => isPoll || (steps[i]?.control === "begin" && steps[i + 1]?.isPoll),
+  );
+  const continuation = later().slice(0, firstPoll < 0 ? undefined : firstPoll);
   const job = later().slice(continuation.length);
   const quiet = quietAfter(respondedAt, later());
   const lingers = writesWhatWasRead(head, continuation);

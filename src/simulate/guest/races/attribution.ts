@@ -1,7 +1,8 @@
 /** Decides which of two sides that are both running has sent a step. Only reports depend on it. */
 import type { Micros } from "../../../core/base/units.ts";
+import type { SerialRun } from "./outcome.ts";
 import type { Trace } from "./points.ts";
-import type { Side, Step } from "./steps.ts";
+import { otherSide, type Side, type Step } from "./steps.ts";
 
 export interface Candidate {
   readonly side: Side;
@@ -29,6 +30,25 @@ export function likelySide(
     surprise: surpriseOf(step, earlier, candidate),
   }));
   return scored.sort((a, b) => a.surprise - b.surprise)[0]?.candidate.side;
+}
+
+/**
+ * Corrects the guesses once a trial is over. If a side has a step more often than any side of a serial run, and the other
+ * side may have it once more, the later ones are the other side's.
+ */
+export function rebalanced(steps: readonly Step[], serial: readonly SerialRun[]): Step[] {
+  const result = [...steps];
+  const countIn = (some: readonly Step[], side: Side, shape: string): number =>
+    some.filter((step) => step.by === side && step.shape === shape).length;
+  for (const [i, step] of [...steps.entries()].reverse()) {
+    const { by, shape } = step;
+    if (by === undefined || step.isOfQueue) continue;
+    const usual = serial.flatMap((run) => [countIn(run.steps, "A", shape), countIn(run.steps, "B", shape)]);
+    const isSurplus = countIn(result, by, shape) > Math.max(...usual);
+    if (isSurplus && countIn(result, otherSide[by], shape) < Math.max(...usual))
+      result[i] = { ...step, by: otherSide[by] };
+  }
+  return result;
 }
 
 function isSameStatement({ event: one }: Step, { event: other }: Step): boolean {

@@ -29,6 +29,8 @@ export interface DrainOptions {
   readonly wait?: Micros;
   readonly tasksMax?: number;
   readonly isLastFirst?: boolean;
+  /** Whether the jobs of several requests are waiting. */
+  readonly mayBeBatch?: boolean;
   /** The polls of this host stay held. */
   readonly except?: string | undefined;
   stop?(): boolean;
@@ -39,9 +41,9 @@ const patience: Micros = second;
 const roundTrip: Micros = 5 * millisecond;
 /** The simulated Redis notices restored keys in its next tick. */
 const wakeUp: Micros = 150 * millisecond;
-/** Work that goes on for more tasks than this never ends. */
-const tasksPerDrainMax = 50;
-const batchHeldMax = 3;
+/** Further tasks run as they would without the search, and for a limited time. */
+export const tasksPerDrainMax = 10;
+const batchHeldMax = 6;
 
 export class Background {
   /** While it is set, every step but a poll begins a task of that side. */
@@ -51,8 +53,8 @@ export class Background {
   /** In the order of their arrival. Empty unless `isHolding`. */
   private held: Held[] = [];
   private isHolding = false;
-  /** One poll may start several jobs at once. Those after the first are recognized by their equal first step. */
-  private batch: { shape?: string; held: number } | undefined;
+  /** One poll may start several jobs at once. Those after the first are recognized by their repeated steps. */
+  private batch: { readonly shapes: Set<string>; held: number } | undefined;
 
   constructor(time: Time, log: StepLog) {
     this.time = time;
@@ -125,16 +127,20 @@ export class Background {
   /** Runs the tasks that are ready, and those that they cause. @returns how many have used more than a queue. */
   *drain(options: DrainOptions): Task<number> {
     const { log } = this;
-    const { quiet, owners, stop = () => false, tasksMax = tasksPerDrainMax } = options;
+    const { quiet, owners, stop = () => false, tasksMax = Number.POSITIVE_INFINITY } = options;
     let [tasks, seen] = [0, Number.POSITIVE_INFINITY];
-    for (let round = 0; round < 3 * tasksPerDrainMax; round++) {
+    for (let round = 0; round < 5 * tasksPerDrainMax; round++) {
       yield* log.settle(quiet, stop);
       tasks += Number(log.work.slice(seen).some(log.isBusiness));
       if (stop() || tasks >= tasksMax) break;
+      if (tasks >= tasksPerDrainMax) {
+        yield* this.runRest(options);
+        break;
+      }
       seen = log.work.length;
       const task = this.held[options.isLastFirst ? "findLast" : "find"](({ isPoll }) => !isPoll);
       log.attribute(task?.by ?? owners[tasks] ?? owners.at(-1));
-      this.batch = task === undefined && new Set(owners).size > 1 ? { held: 0 } : undefined;
+      this.batch = options.mayBeBatch ? { shapes: new Set(task && [task.call.shape]), held: 0 } : undefined;
       if (task !== undefined) this.release(task);
       else if (!(yield* this.poll({ ...options, wait: tasks === 0 ? (options.wait ?? 0) : 0 }))) break;
     }
@@ -152,6 +158,16 @@ export class Background {
     log.clear();
     yield* until(this.time, 2 * poll.period, () => log.steps.some(({ shape }) => shape === poll.step.shape));
     return poll.period;
+  }
+
+  private *runRest({ quiet, stop }: DrainOptions): Task {
+    const { log, isHolding } = this;
+    const periods = log.workers
+      .pollsAfter(log.work)
+      .flatMap(({ step, period }) => (log.workers.isSlow(step) ? [] : period));
+    this.letRun();
+    yield* log.settle(quiet + Math.max(0, ...periods), stop);
+    this.isHolding = isHolding;
   }
 
   /** Lets the workers poll, one at a time, until one finds a task. @returns false if none does. */
@@ -193,8 +209,8 @@ export class Background {
   private isNextOfBatch({ shape }: Call): boolean {
     const { batch } = this;
     if (batch === undefined) return false;
-    const isRepeated = batch.shape === shape;
-    batch.shape ??= shape;
+    const isRepeated = batch.shapes.has(shape);
+    batch.shapes.add(shape);
     return isRepeated && batch.held++ < batchHeldMax;
   }
 

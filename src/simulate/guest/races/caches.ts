@@ -72,7 +72,7 @@ export function* findCaches(
 }
 
 /** The Redis tables in which a request misses a key, only reads from elsewhere, and then sets the key. */
-function filledBy(steps: readonly Step[]): string[] {
+export function filledBy(steps: readonly Step[]): string[] {
   return steps.flatMap((miss, i) => {
     if (miss.kind !== "redis" || !hasFoundNothing(miss)) return [];
     return miss.reads.filter((table) => {

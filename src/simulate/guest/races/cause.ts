@@ -1,8 +1,9 @@
 /** Finds the stale read behind an anomaly. */
+import type { Exclusion } from "./effects.ts";
 import type { Anomaly } from "./judge.ts";
 import type { SerialRun } from "./outcome.ts";
 import { commitOf, nameOf } from "./points.ts";
-import { isExtension, otherSide, resultOf, type Side, type Step } from "./steps.ts";
+import { hasFoundNothing, isExtension, otherSide, resultOf, type Side, type Step } from "./steps.ts";
 
 export interface StaleRead {
   readonly step: Step;
@@ -21,6 +22,7 @@ export function staleReadOf(
   held: Side,
   serial: readonly SerialRun[],
   { tables }: Anomaly,
+  isExcluded: Exclusion,
 ): StaleRead | undefined {
   const isCacheStale = tables.some((table) => table.startsWith("a later "));
   const candidates = steps.flatMap((step, i) => {
@@ -28,7 +30,13 @@ export function staleReadOf(
     if (isCacheStale && step.kind === "redis") return [];
     const { by: side } = step;
     const lastWrite = steps.findLastIndex(({ by, writes }) => by === side && writes.length > 0);
-    if (side === undefined || step.isOfQueue || step.locks.length > 0 || lastWrite < i) return [];
+    if (
+      side === undefined ||
+      step.isOfQueue ||
+      (step.locks.length > 0 && !hasFoundNothing(step)) ||
+      lastWrite < i
+    )
+      return [];
     const own = steps.filter(({ by }) => by === side);
     const { shape, nth } = nameOf(step, own);
     const later = serial.find(({ first }) => first !== side)?.traces[side] ?? serial[0]?.traces.B;
@@ -40,7 +48,7 @@ export function staleReadOf(
       (steps[lastWrite] as Step);
     return step.reads.flatMap((table) => {
       const write = steps.findLast((one) => one.by === otherSide[side] && one.writes.includes(table));
-      if (write === undefined || steps.indexOf(commitOf(write, steps)) < i) return [];
+      if (write === undefined || isExcluded(table) || steps.indexOf(commitOf(write, steps)) < i) return [];
       const actsLater = takesEffectAfter(commitOf(decisiveWrite, steps), write, steps);
       // A query names its main table before those that it joins.
       const tieBreak =

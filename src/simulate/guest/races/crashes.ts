@@ -16,8 +16,11 @@ import type { Pair } from "./pair.ts";
 import { commitOf, nameOf, type StepName } from "./points.ts";
 import { Runner } from "./runner.ts";
 import { Stage } from "./stage.ts";
-import { hasFailed, hasFoundNothing, type Step } from "./steps.ts";
+import { hasChanged, type Step } from "./steps.ts";
 import { sleep, type Task, until } from "./task.ts";
+
+/** The step before which the host is killed, and how many of its shape a complete run has. */
+type CrashPoint = StepName & { readonly usual: number };
 
 const pointsMax = 8;
 const minute: Micros = 60 * second;
@@ -26,7 +29,7 @@ const redeliveryWithin: Micros = 130 * second;
 /** Longer than the default leases of pg-boss and of Graphile Worker. */
 const leases: readonly Micros[] = [0, 16 * minute, 250 * minute];
 /** In a table that a worker polls, these columns rightly differ after a redelivery. */
-const deliveryColumn = /attempt|retr(y|ies)|tries|deliver(y|ies)_?count|lock|lease|worker/i;
+const deliveryColumn = /attempt|retr(y|ies)|tries|deliver(y|ies)_?count|lock|lease|claim|worker/i;
 
 export class CrashExamination {
   private readonly context: Context;
@@ -35,6 +38,8 @@ export class CrashExamination {
   private readonly ledger: Ledger;
   private readonly stage: Stage;
   private readonly serial: SerialRun[] = [];
+  /** Runs without a crash, but with the waits of one. */
+  private readonly references: Outcome[] = [];
 
   constructor(context: Context, pair: Pair, ledger: Ledger) {
     this.context = context;
@@ -57,26 +62,31 @@ export class CrashExamination {
     const instability = this.judge([]).instability();
     if (instability !== undefined) return { type: "unrepeatable", reason: instability };
     for (const missing of points) {
-      const name = nameOf(missing, steps);
-      const trial = yield* this.crashBefore(name);
+      const point = {
+        ...nameOf(missing, steps),
+        usual: steps.filter(({ shape }) => shape === missing.shape).length,
+      };
+      const trial = yield* this.crashBefore(point);
       if (trial === undefined)
         return { type: "unrepeatable", reason: "it did something else after a restart" };
       const witnessAfter = (repeats: readonly Outcome[]): Witness | undefined => {
-        const anomaly = this.judge(repeats).crash(trial, pair.work.A === undefined);
+        const anomaly = this.judge(repeats).crash(trial.changes, pair.work.A === undefined);
         return anomaly && { pair, trial, anomaly, stale: undefined, stall: 0, isOfMemory: false, missing };
       };
-      const suspect = witnessAfter([]);
-      if (suspect === undefined || !ledger.findings.isNews(suspect)) continue;
-      const again = yield* this.crashBefore(name);
+      const isNews = (witness = witnessAfter([])): boolean =>
+        witness !== undefined && ledger.findings.isNews(witness);
+      if (isNews() && trial.downtimes.length > 0)
+        this.references.push(yield* this.withoutCrash(trial.downtimes));
+      const again = isNews() ? yield* this.crashBefore(point) : undefined;
       const witness =
         again && this.judge([trial, again]).areEqual(trial, again) && witnessAfter([trial, again]);
-      if (witness && ledger.findings.isNews(witness)) ledger.findings.add(witness);
+      if (witness && isNews(witness)) ledger.findings.add(witness);
     }
     return { type: "tried" };
   }
 
   /** @returns undefined if the step was not reached. */
-  private *crashBefore(name: StepName): Task<Outcome | undefined> {
+  private *crashBefore(name: CrashPoint): Task<(Outcome & { downtimes: Micros[] }) | undefined> {
     const { run, gate, log, service, background } = this.context;
     const { stage, pair } = this;
     let victim: string | undefined;
@@ -111,10 +121,11 @@ export class CrashExamination {
     const lockMs = stage.newExpiries().flatMap(({ ttlMs }) => (ttlMs <= leaseMsMax ? ttlMs : []));
     yield* this.restart(0);
     if (lockMs.length > 0) yield* sleep(run, (Math.max(...lockMs) + 50) * millisecond);
-    if (pair.work.A?.kind === "job") yield* this.awaitRedelivery();
+    const downtimes =
+      pair.work.A && pair.work.A.kind !== "continuation" ? yield* this.awaitRedelivery(name) : [];
     const isRepeated = pair.work.A === undefined && (first.status === 0 || first.status >= 500);
     const again = isRepeated ? (yield* stage.request("B")).answer : stage.workAnswer();
-    return yield* stage.conclude({ A: first, B: again }, [isRepeated ? "B" : undefined]);
+    return { ...(yield* stage.conclude({ A: first, B: again }, [isRepeated ? "B" : undefined])), downtimes };
   }
 
   /** @param downtime passes while no host runs, which costs less than polling for so long. */
@@ -127,24 +138,46 @@ export class CrashExamination {
     yield* service.start();
   }
 
-  /** Gives B the steps of the job's second delivery, if there is one. */
-  private *awaitRedelivery(): Task {
+  /** Hours of waiting have effects of their own, such as the removal of expired rows. */
+  private *withoutCrash(downtimes: readonly Micros[]): Task<Outcome> {
+    const { stage } = this;
+    yield* stage.reset();
+    yield* stage.drain(["A"]);
+    for (const downtime of downtimes) {
+      yield* this.restart(downtime);
+      yield* sleep(this.context.run, redeliveryWithin);
+    }
+    return yield* stage.conclude({ A: stage.workAnswer(), B: stage.workAnswer() }, [undefined]);
+  }
+
+  /** Waits until the job has been completed, and gives B the steps of that. @returns the downtimes that it took. */
+  private *awaitRedelivery(missing: CrashPoint): Task<Micros[]> {
     const { run, log } = this.context;
     const { steps = [] } = this.pair.work.A ?? {};
-    const shape = steps.find(({ isPoll }) => isPoll)?.shape ?? "";
-    const known = this.ledger.leases.get(shape);
-    const shapes = new Set(steps.filter(log.isBusiness).map((step) => step.shape));
+    const queue = steps.find(({ isPoll }) => isPoll)?.shape ?? "";
+    const known = this.ledger.leases.get(queue);
     const from = log.work.findLastIndex(({ by }) => by === "A") + 1;
-    const firstStep = (): number => log.work.findIndex((step, i) => i >= from && shapes.has(step.shape));
-    for (const lease of known === undefined ? leases : new Set([0, known ?? 0])) {
+    // Another job may send the same statements meanwhile.
+    const isMadeUp = (): boolean =>
+      log.work.filter(({ shape }) => shape === missing.shape).length >= missing.usual;
+    const downtimes: Micros[] = [];
+    let isDone = false;
+    for (const lease of known === null ? [0] : leases.filter((one) => one === 0 || one >= (known ?? 0))) {
       if (lease > 0) yield* this.restart(lease);
-      if (!(yield* until(run, redeliveryWithin, () => firstStep() >= 0))) continue;
-      const poll = log.work.findLastIndex(({ isPoll }, i) => isPoll && i >= from && i <= firstStep());
-      for (const step of log.work.slice(poll < 0 ? firstStep() : poll)) step.by = "B";
-      log.attribute("B");
-      return void this.ledger.leases.set(shape, known ?? lease);
+      if (lease > 0) downtimes.push(lease);
+      isDone =
+        (yield* until(run, redeliveryWithin, isMadeUp)) ||
+        this.judge([]).crash(yield* this.stage.changes(), false) === undefined;
+      if (isDone && known === undefined) this.ledger.leases.set(queue, lease);
+      if (isDone) break;
     }
-    this.ledger.leases.getOrInsert(shape, null);
+    if (!isDone) this.ledger.leases.getOrInsert(queue, null);
+    const shapes = new Set(steps.filter(log.isBusiness).map(({ shape }) => shape));
+    const first = log.work.findIndex(({ shape }, i) => i >= from && shapes.has(shape));
+    const poll = log.work.findLastIndex(({ isPoll }, i) => isPoll && i >= from && i <= first);
+    for (const step of first < 0 ? [] : log.work.slice(poll < 0 ? first : poll)) step.by = "B";
+    log.attribute("B");
+    return downtimes;
   }
 
   private judge(repeats: readonly Outcome[]): Judge {
@@ -154,7 +187,7 @@ export class CrashExamination {
     const { serial } = this;
     return new Judge({
       serial,
-      references: [],
+      references: this.references,
       repeats,
       isDouble: true,
       isExcluded,
@@ -167,11 +200,7 @@ export class CrashExamination {
 /** The first write, call or commit after each lasting effect. @param isOwed whether the data already expects these steps. */
 function crashPoints(steps: readonly Step[], isOwed: boolean): Step[] {
   const isEffect = (step: Step): boolean =>
-    step.kind === "http"
-      ? !/^(GET|HEAD|OPTIONS) /.test(step.shape)
-      : (step.writes.length > 0 || step.unknown === "writes") &&
-        !hasFailed(step) &&
-        (step.kind === "redis" || !hasFoundNothing(step));
+    step.kind === "http" ? !/^(GET|HEAD|OPTIONS) /.test(step.shape) : hasChanged(step);
   const lasting = new Set(steps.filter(isEffect).map((step) => commitOf(step, steps)));
   const points: Step[] = [];
   let isPartial = isOwed;

@@ -1,6 +1,6 @@
 /** All data of a run, which can be compared with an earlier state and restored to it. */
 import { posix } from "node:path";
-import { type Micros, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { findDatabase } from "../databases/database.ts";
 import type { Connection } from "../databases/sqlite/connection.ts";
 import type { Guest } from "../guest.ts";
@@ -12,8 +12,8 @@ import { RedisStore } from "./stores/redis.ts";
 import { SqliteStore } from "./stores/sqlite.ts";
 import { SqliteAccess } from "./stores/sqlite-access.ts";
 import { StandInStore } from "./stores/stand-in.ts";
-import type { Changes, Item, Row, Store } from "./stores/store.ts";
-import type { Task } from "./task.ts";
+import { type Changes, type Item, type Row, type Store, StoreError } from "./stores/store.ts";
+import { sleep, type Task } from "./task.ts";
 import { type Span, wallMs } from "./times.ts";
 
 /** The rows that a run has changed. Of a queue, it has only the jobs that have not completed. */
@@ -37,6 +37,7 @@ interface SchemaChanges {
 
 /** A lock that is held for this long belongs to a transaction that the service has abandoned. */
 const lockWaitMax: Micros = 30 * second;
+const restoreAttemptsMax = 10;
 
 export class Data {
   readonly stores: Store[] = [];
@@ -110,19 +111,7 @@ export class Data {
   }
 
   *capture(): Task<State> {
-    for (const [index, store] of this.stores.entries()) {
-      const { removed, added } = yield* store.takeChanges();
-      for (const [items, change] of [
-        [removed, -1],
-        [added, 1],
-      ] as const)
-        for (const item of items) {
-          const key = `${index} ${item.id}`;
-          const count = (this.current.get(key)?.count ?? 0) + change;
-          if (count === 0) this.current.delete(key);
-          else this.current.set(key, { store, item, count });
-        }
-    }
+    for (const store of this.stores) yield* this.captureStore(store);
     return new Map(this.current);
   }
 
@@ -137,13 +126,40 @@ export class Data {
   }
 
   *restore(target: State): Task {
-    const { removed, added } = difference(yield* this.capture(), target);
-    for (const store of this.stores) {
-      const own = (all: readonly Counted[]): Item[] =>
-        all.filter((one) => one.store === store).map(({ item }) => item);
-      yield* store.apply({ removed: own(removed), added: own(added) });
-    }
-    this.current = new Map(target);
+    // A worker's maintenance may commit at any moment, so a store can refuse the changes as outdated.
+    for (const store of this.stores)
+      for (let attempt = 1; ; attempt++)
+        try {
+          yield* this.restoreStore(store, target);
+          break;
+        } catch (error) {
+          if (!(error instanceof StoreError) || attempt === restoreAttemptsMax) throw error;
+          yield* sleep(this.run, attempt * 7 * millisecond);
+        }
+  }
+
+  private *captureStore(store: Store): Task {
+    const { removed, added } = yield* store.takeChanges();
+    for (const [items, change] of [
+      [removed, -1],
+      [added, 1],
+    ] as const)
+      for (const item of items) {
+        const key = `${this.stores.indexOf(store)} ${item.id}`;
+        const count = (this.current.get(key)?.count ?? 0) + change;
+        if (count === 0) this.current.delete(key);
+        else this.current.set(key, { store, item, count });
+      }
+  }
+
+  /** Time passes while another store is restored, so each is captured just before its own turn. */
+  private *restoreStore(store: Store, target: State): Task {
+    yield* this.captureStore(store);
+    const isOwn = ([, counted]: [string, Counted]): boolean => counted.store === store;
+    const wanted = new Map(target.entries().filter(isOwn));
+    const { removed, added } = difference(new Map(this.current.entries().filter(isOwn)), wanted);
+    yield* store.apply({ removed: removed.map(({ item }) => item), added: added.map(({ item }) => item) });
+    this.current = new Map([...this.current.entries().filter((entry) => !isOwn(entry)), ...wanted]);
   }
 
   *generateIdsFor(phase: "recording" | "replaying"): Task {

@@ -222,6 +222,16 @@ export function tablesWithNewTimesOnly({ removed, added }: Changes<Row>): Set<st
   return new Set(tables.filter((table) => timeless(removed, table) === timeless(added, table)));
 }
 
+/** As `table.path`, the columns whose values differ between the removed and the added rows. */
+export function changedColumns({ removed, added }: Changes<Row>): Set<string> {
+  const cellsIn = (rows: readonly Row[]): Set<string> =>
+    new Set(rows.flatMap((row) => cellsOf(row).map(([path, value]) => `${row.table}.${path}\n${value}`)));
+  const [before, after] = [cellsIn(removed), cellsIn(added)];
+  const columnsOf = (cells: Set<string>): Set<string> =>
+    new Set(cells.values().map((cell) => cell.replace(/\n.*/, "")));
+  return columnsOf(before.difference(after)).intersection(columnsOf(after.difference(before)));
+}
+
 export function areSame(one: Effect, other: Effect): boolean {
   return one.length === other.length && one.every(({ text }, i) => text === other[i]?.text);
 }

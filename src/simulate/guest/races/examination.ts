@@ -1,5 +1,7 @@
 /** Everything that is run for one pair: the serial orders, the trials, and the confirmation of what they show. */
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { rebalanced } from "./attribution.ts";
+import { filledBy } from "./caches.ts";
 import { staleReadOf } from "./cause.ts";
 import type { Context } from "./context.ts";
 import { tablesOf } from "./data.ts";
@@ -13,7 +15,7 @@ import { credentialsOf } from "./pairs.ts";
 import { likeliestPoints, memoryPoints, type Point, type Trace } from "./points.ts";
 import { type Interruption, Runner, type Timing } from "./runner.ts";
 import { isSuccess } from "./service.ts";
-import { hasFailed, hasFoundNothing, otherSide, type Side, type Step, sides } from "./steps.ts";
+import { hasChanged, hasFailed, otherSide, type Side, type Step, sides } from "./steps.ts";
 import { sleep, type Task } from "./task.ts";
 import { TrialPlan } from "./trial-plan.ts";
 
@@ -73,7 +75,9 @@ export class Examination {
     const plan = new TrialPlan(pair, runs, this.context.log.isBusiness, ledger.isExcluded);
     const { hasRivalWork } = plan;
     const planned: Point[] = [];
-    for (const run of runs) {
+    // A request that only reads is interrupted only to expose a shared variable.
+    const bothWrite = pair.isDouble ? this.writes("A") : sides.every((side) => this.writes(side));
+    for (const run of bothWrite ? runs : []) {
       const { steps, points } = plan.pointsIn(run);
       const likeliest = likeliestPoints(points, steps);
       this.hasMorePoints ||= which === "likeliest" && likeliest.length < points.length;
@@ -106,12 +110,22 @@ export class Examination {
 
   /** Whether a request succeeds in some order, or writes although it is refused. */
   hasEffect(side: Side): boolean {
-    const writes = (step: Step): boolean =>
-      step.writes.some((table) => !this.pair.renewed.includes(table) && !this.ledger.isExcluded(table)) &&
-      !hasFailed(step) &&
-      (step.kind === "redis" || !hasFoundNothing(step));
-    return this.serial.some(
-      ({ answers, traces }) => isSuccess(answers[side].status) || traces[side].steps.some(writes),
+    return this.writes(side) || this.serial.some(({ answers }) => isSuccess(answers[side].status));
+  }
+
+  /** Whether a side or its work changes something in some order, or tries to and succeeds. */
+  private writes(side: Side): boolean {
+    const isLasting = (step: Step): boolean =>
+      (step.unknown === "writes" || step.writes.some((table) => !this.pair.renewed.includes(table))) &&
+      !hasFailed(step);
+    return this.serial.some(({ steps, answers }) =>
+      steps.some(
+        (step) =>
+          step.by === side &&
+          isLasting(step) &&
+          (isSuccess(answers[side].status) ||
+            (hasChanged(step) && !step.writes.every((table) => this.ledger.isExcluded(table)))),
+      ),
     );
   }
 
@@ -143,6 +157,7 @@ export class Examination {
       const run = yield* this.runner.serial(first, this.timing);
       this.serial.push(run);
       this.noteAnswers(run);
+      this.ledger.noteCaches(sides.flatMap((side) => filledBy(run.traces[side].steps)));
       const reason = first === this.orders[0] && !this.timing.isDeferred ? deviationOf(pair, run) : undefined;
       if (reason !== undefined) return reason;
     }
@@ -305,8 +320,12 @@ export class Examination {
     const anomaly = judge.interleaving(experiment.trial, mayLeak);
     if (anomaly === undefined || !repeats.every((other) => judge.interleaving(other, mayLeak)))
       return undefined;
-    const trial = { ...experiment.trial, steps: plan.widened(experiment.trial.steps) };
-    const stale = staleReadOf(trial.steps, side, this.serial, anomaly);
+    const { steps, isGuessed } = experiment.trial;
+    const trial = {
+      ...experiment.trial,
+      steps: plan.widened(isGuessed ? rebalanced(steps, this.serial) : steps),
+    };
+    const stale = staleReadOf(trial.steps, side, this.serial, anomaly, this.ledger.isExcluded);
     return { pair: this.pair, trial, anomaly, stale, stall, isOfMemory };
   }
 

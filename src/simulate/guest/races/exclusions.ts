@@ -2,7 +2,7 @@ import type { Exclusion } from "./effects.ts";
 
 /** The tables and columns that are not compared at all. */
 export class Exclusions {
-  /** Caches, and the tables that only background work changes. */
+  /** Caches, and the tables and columns that change without a request. */
   readonly automatic: Set<string> = new Set();
   private readonly patterns: readonly { readonly text: string; readonly pattern: RegExp; isUsed: boolean }[];
 
@@ -21,7 +21,7 @@ export class Exclusions {
       pattern.test(path === undefined ? table : `${table}.${path}`),
     );
     for (const entry of matching) entry.isUsed = true;
-    return matching.length > 0 || this.automatic.has(table);
+    return matching.length > 0 || this.automatic.has(table) || this.automatic.has(`${table}.${path}`);
   };
 
   warnings(): string[] {

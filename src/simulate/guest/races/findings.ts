@@ -5,6 +5,7 @@ import { differences } from "./differences.ts";
 import type { Anomaly } from "./judge.ts";
 import type { Outcome } from "./outcome.ts";
 import { labelOf, labelOfStep, type Pair, routeIn } from "./pair.ts";
+import { isQueueRow } from "./queues.ts";
 import { remedyOf } from "./remedies.ts";
 import type { RaceFinding } from "./results.ts";
 import { crashSteps, oneLine, shownSteps } from "./shown-steps.ts";
@@ -38,7 +39,7 @@ const bodyCharsMax = 200;
 /** The route with the stale read, and the table. Without such a read, both routes and the tables that differ. */
 export function findingName({ pair, anomaly, stale }: Witness): string {
   if (stale !== undefined) return `${labelOfStep(pair, stale.side, stale.step)}: ${stale.table}`;
-  const table = anomaly.tables.find((name) => !name.startsWith("the queue ")) ?? anomaly.tables[0];
+  const table = anomaly.tables.find((name) => !isQueueRow(name)) ?? anomaly.tables[0];
   if (anomaly.kind === "crash") return `${labelOf(pair, "A")}: ${table} after a crash`;
   const routes = [...new Set(sides.map((side) => labelOf(pair, side)))].sort().join(" with ");
   return `${routes}: ${anomaly.kind === "data" ? table?.replace(/^a later .*/s, "cache") : anomaly.kind}`;
@@ -53,6 +54,8 @@ interface Entry {
   readonly rank: number;
   /** Equal for routes that share the faulty code. */
   readonly cause: string;
+  /** Those whose data is wrong. */
+  readonly tables: string;
   /** Those that have been paired with the one in the name. */
   readonly routes: Set<string>;
 }
@@ -84,7 +87,10 @@ export class Findings {
   get all(): RaceFinding[] {
     if (this.hasWanted) return [(this.byName.get(this.only as string) as Entry).finding];
     const byCause = new Map<string, RaceFinding>();
-    for (const { finding, cause, routes } of [...this.byName.values()].sort((a, b) => a.rank - b.rank)) {
+    const entries = [...this.byName.values()].sort((a, b) => a.rank - b.rank);
+    for (const entry of entries) {
+      const { finding, routes } = entry;
+      const { cause } = entries.find((other) => explains(other, entry)) ?? entry;
       const first = byCause.get(cause);
       byCause.set(
         cause,
@@ -118,6 +124,7 @@ export class Findings {
         finding: this.describe(name, witness),
         rank,
         cause: causeOf(witness),
+        tables: `${witness.anomaly.tables}`,
         routes: new Set([partnerOf(witness)]),
       });
     this.version += 1;
@@ -163,6 +170,17 @@ export class Findings {
       otherNames: [],
     };
   }
+}
+
+/** Whether an entry has the stale read behind one of the same route and tables, for which none was found. */
+function explains(one: Entry, { cause, finding, tables }: Entry): boolean {
+  const isUnexplained = cause === finding.name && finding.kind === "data";
+  const [route = ""] = routesIn(one.finding.name);
+  const isAlike =
+    one.finding.kind === "data" &&
+    one.tables === tables &&
+    routesIn(finding.name).every((other) => other === route);
+  return isUnexplained && isAlike && one.cause !== one.finding.name;
 }
 
 function causeOf(witness: Witness): string {

@@ -21,27 +21,23 @@ export class Gate implements Interceptor {
   /** The ends whose request has been released, and is about to be offered again. */
   private readonly released = new Set<StreamEnd>();
 
-  readonly holdsRead: Interceptor["holdsRead"] = (...call) => this.rules.holdsRead?.(...call) ?? false;
+  readonly holdsRead: Interceptor["holdsRead"] = (end, bytes, release) => {
+    if (end.peer === clientName && requestOf(bytes) !== undefined) this.search?.log.workers.requests.add(end);
+    return this.rules.holdsRead?.(end, bytes, release) ?? false;
+  };
   readonly holdsCommit: Interceptor["holdsCommit"] = (...call) => this.rules.holdsCommit?.(...call) ?? false;
 
   readonly holdsStatement: Interceptor["holdsStatement"] = (statement, release) =>
     statement.host !== clientName && this.holdsCall(statement, release);
 
   readonly holdsWrite: Interceptor["holdsWrite"] = (end, bytes, release) => {
+    if (end.peer === clientName) this.search?.log.workers.requests.delete(end);
     if (this.rules.holdsWrite?.(end, bytes, release)) return true;
     if (end.host === clientName || end.dialledPort === undefined || this.released.delete(end)) return false;
-    const record = decodeRecord(bytes);
-    const plain = (typeof record === "object" ? record.rest : bytes).subarray(0, requestLineBytesMax);
-    const [, method, path] = requestLine.exec(Buffer.from(plain).toString("latin1")) ?? [];
-    const call = {
-      host: end.host,
-      to: end.peer,
-      connection: undefined,
-      text: `${method} ${path}`,
-      values: [],
-    };
+    const text = requestOf(bytes);
+    const call = { host: end.host, to: end.peer, connection: undefined, text: text ?? "", values: [] };
     return (
-      method !== undefined &&
+      text !== undefined &&
       this.holdsCall(call, () => {
         this.released.add(end);
         release();
@@ -53,7 +49,15 @@ export class Gate implements Interceptor {
   private holdsCall(given: Parameters<StepLog["describe"]>[0], release: () => void): boolean {
     if (this.search === undefined) return false;
     const call = this.search.log.describe(given);
+    this.search.log.noteArrival(call);
     const isHeldByRule = (): boolean => this.rules.holdsCall?.(call, release) ?? false;
     return this.search.background.holds(call, () => isHeldByRule() || release()) || isHeldByRule();
   }
+}
+
+/** The method and the path, if these bytes begin an HTTP request. */
+function requestOf(bytes: Uint8Array): string | undefined {
+  const record = decodeRecord(bytes);
+  const plain = (typeof record === "object" ? record.rest : bytes).subarray(0, requestLineBytesMax);
+  return requestLine.exec(Buffer.from(plain).toString("latin1"))?.slice(1).join(" ");
 }

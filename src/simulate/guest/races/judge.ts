@@ -3,6 +3,7 @@ import type { RowChanges } from "./data.ts";
 import { areSame, type Effect, type Exclusion, Masks, without } from "./effects.ts";
 import { statusMeantBy } from "./graphql.ts";
 import type { Outcome, SerialRun } from "./outcome.ts";
+import { retriesIn } from "./queues.ts";
 import { generatedWords, leakedValue, lostValue } from "./responses.ts";
 import type { RaceFinding } from "./results.ts";
 import { isSuccess } from "./service.ts";
@@ -107,6 +108,7 @@ export class Judge {
         lostValue(trial, rights, this.isDouble) ?? (mayLeak ? leakedValue(trial, rights) : undefined);
       return detail === undefined ? undefined : { ...anomaly("value"), detail };
     }
+    if (rights.every(({ changes }) => retriesIn(changes) < retriesIn(trial.changes))) return undefined;
     const hasError = sides.some((side) => isError(statusMeantBy(trial.answers[side])));
     if (this.isRefusal(trial)) {
       // The database has asked the client to try again, which is how a stricter isolation level works.
@@ -128,10 +130,12 @@ export class Judge {
    * The serial runs are those of a request that is sent twice, or of background work alone.
    * @param isRequest a request may also not take effect, or take effect twice, because its client repeats it.
    */
-  crash(trial: Outcome, isRequest: boolean): Anomaly | undefined {
+  crash(changes: RowChanges, isRequest: boolean): Anomaly | undefined {
     const run = this.serial[0] as SerialRun;
-    const lasting = (changes: RowChanges): Effect => this.effectOf({ ...run, changes, probed: [] });
-    const effect = lasting(trial.changes);
+    const lasting = (some: RowChanges): Effect => this.effectOf({ ...run, changes: some, probed: [] });
+    const effect = lasting(changes);
+    if (this.rights.slice(this.serial.length).some((other) => areSame(lasting(other.changes), effect)))
+      return undefined;
     const once = { order: "running once", statuses: [], effect: lasting(run.alone) };
     const twice = { order: "running twice", statuses: [], effect: lasting(run.changes) };
     const expected = isRequest && !areSame(once.effect, twice.effect) ? [once, twice] : [once];

@@ -1,65 +1,138 @@
-/**
- * Finds the work for which the script did not wait: delayed jobs, and workers that poll seldom. Time cannot be turned
- * back, and sessions expire as it passes, so this follows the search of everything else.
- */
-import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+/** Finds the work for which the script did not wait: that of workers which poll seldom, and delayed jobs. */
+import { millisecond, second } from "../../../core/base/units.ts";
 import { quietAfter, recordingQuiet } from "./aftermath.ts";
 import type { Context } from "./context.ts";
 import { changedRows } from "./data.ts";
+import { cellsOf } from "./effects.ts";
 import type { Gaps } from "./gaps.ts";
 import type { Recorded } from "./recorder.ts";
+import { type Step, touched } from "./steps.ts";
 import type { Task } from "./task.ts";
-import { wallMs } from "./times.ts";
+import { timeLike, timeOf, wallMs } from "./times.ts";
 import { promptPeriodMax } from "./workers.ts";
+
+/** Something that a request has stored for a worker. */
+interface Delay {
+  /** Such as `the jobs of the queue mail`. */
+  readonly subject: string;
+  /** In milliseconds since 1970. */
+  readonly dueAt: number;
+}
 
 const delayMsMax = 3_600_000;
 
-/** Sets `work.late` of the requests that have any. */
-export function* findLateWork(context: Context, recording: readonly Recorded[], gaps: Gaps): Task {
+/** Sets `work.slow` of the requests that have any. */
+export function* findSlowWork(context: Context, recording: readonly Recorded[]): Task {
+  const shapes = new Set<string>();
+  for (const recorded of recording)
+    if (slowPollsAfter(context, recorded).length > 0) yield* findWork(context, recorded, "slow", shapes);
+}
+
+/**
+ * Sets `work.delayed` of the requests that have any. Time cannot be turned back, and sessions expire as it passes, so
+ * this follows the search of everything else.
+ */
+export function* findDelayedWork(context: Context, recording: readonly Recorded[], gaps: Gaps): Task {
   const { run, log, data, service, background } = context;
-  const signatures = new Set<string>();
-  const firstDueAt = ({ waitingJobs, changes }: Recorded): number =>
-    Math.max(
-      0,
-      ...waitingJobs.map(({ dueAt }) => dueAt).filter((dueAt) => dueAt - changes.endedAt <= delayMsMax),
+  const shapes = new Set<string>();
+  const due = recording.flatMap((recorded) => {
+    const times = delaysOf(context, recorded).filter(
+      ({ dueAt }) => dueAt - recorded.changes.endedAt <= delayMsMax,
     );
-  for (const recorded of recording.toSorted((a, b) => firstDueAt(a) - firstDueAt(b))) {
-    const { steps, work, settled, waitingJobs } = recorded;
-    const causes = [steps, ...Object.values(work).map((one) => one.steps)].flat();
-    const polls = log.workers.pollsAfter(causes).map(({ step }) => step);
-    const slow = polls.filter((poll) => log.workers.isSlow(poll) && log.isBusiness(poll));
-    const isDelayed = firstDueAt(recorded) > recorded.changes.endedAt && polls.length > 0;
-    if (isDelayed || slow.length > 0) {
-      const delay: Micros = isDelayed ? (firstDueAt(recorded) - wallMs(run.now)) * millisecond + second : 0;
-      log.attribute(undefined);
-      yield* service.start();
-      yield* background.skip(delay);
-      yield* background.flush(recordingQuiet);
-      background.hold();
-      yield* data.restore(settled);
-      log.clear();
-      const earlier = [...causes, ...slow];
-      const tasks = yield* background.drain({
-        quiet: recordingQuiet,
-        owners: ["A"],
-        earlier,
-        wait: promptPeriodMax,
-      });
-      const done = log.steps.filter(({ by }) => by !== undefined);
-      const signature = [...new Set(done.map(({ shape }) => shape))].join("\n");
-      if (done.some(log.isBusiness) && !signatures.has(signature))
-        work.late = { kind: "late", steps: done, base: settled, tasks, quiet: quietAfter(run.now, done) };
-      signatures.add(signature);
-    }
-    const left = isDelayed
-      ? log.queues.jobsIn(changedRows(recorded.base, yield* data.capture()))
-      : waitingJobs;
-    for (const { queue, dueAt } of left.filter(({ state }) => state === "waiting"))
-      gaps.add(
-        `the jobs of the queue ${queue}`,
-        dueAt - recorded.changes.endedAt > delayMsMax
-          ? `${recorded.route} adds one that is delayed by more than an hour. Shorten the delay for the test.`
-          : `${recorded.route} adds one that no worker has completed. Run the worker too: as another host, or with --worker.`,
-      );
+    return times.length === 0 ? [] : { recorded, dueAt: Math.max(...times.map(({ dueAt }) => dueAt)) };
+  });
+  for (const { recorded, dueAt } of due.sort((a, b) => a.dueAt - b.dueAt)) {
+    log.attribute(undefined);
+    yield* service.start();
+    yield* background.skip((dueAt - wallMs(run.now)) * millisecond + second);
+    yield* findWork(context, recorded, "delayed", shapes);
+    for (const job of log.queues.jobsIn(changedRows(recorded.base, yield* data.capture())))
+      if (job.state === "waiting" && job.dueAt <= dueAt) noteUntaken(job.queue, recorded, gaps);
   }
+}
+
+/** Notes the jobs that no worker takes, and those for which the search does not wait. */
+export function noteUnreachableWork(context: Context, recording: readonly Recorded[], gaps: Gaps): void {
+  for (const recorded of recording) {
+    const { route, waitingJobs, changes } = recorded;
+    const hasWorker = context.log.workers.pollsAfter(stepsOf(recorded)).length > 0;
+    for (const { queue, dueAt } of waitingJobs)
+      if (!(dueAt > changes.endedAt && hasWorker) && slowPollsAfter(context, recorded).length === 0)
+        noteUntaken(queue, recorded, gaps);
+    for (const { subject, dueAt } of delaysOf(context, recorded))
+      if (dueAt - changes.endedAt > delayMsMax)
+        gaps.add(
+          subject,
+          `${route} adds one that is delayed by more than an hour. Shorten the delay for the test.`,
+        );
+  }
+}
+
+function noteUntaken(queue: string, { route }: Recorded, gaps: Gaps): void {
+  gaps.add(
+    `the jobs of the queue ${queue}`,
+    `${route} adds one that no worker has completed. Run the worker too: as another host, or with --worker.`,
+  );
+}
+
+function stepsOf({ steps, work }: Recorded): Step[] {
+  return [steps, ...Object.values(work).map((one) => one.steps)].flat();
+}
+
+function slowPollsAfter({ log }: Context, recorded: Recorded): Step[] {
+  const polls = log.workers.pollsAfter(stepsOf(recorded)).map(({ step }) => step);
+  return polls.filter((poll) => log.workers.isSlow(poll) && log.isBusiness(poll));
+}
+
+/** Outside the known queues, a delay is a future time in a new row, in a column that a worker's poll names. */
+function delaysOf({ log }: Context, recorded: Recorded): Delay[] {
+  const { waitingJobs, changes } = recorded;
+  const polls = log.workers.pollsAfter(stepsOf(recorded)).map(({ step }) => step);
+  const isPolled = (table: string, column: string): boolean =>
+    polls.some(
+      (poll) =>
+        touched(poll).includes(table) &&
+        (poll.kind === "redis"
+          ? column === "score"
+          : poll.shape.toLowerCase().includes(column.toLowerCase())),
+    );
+  const inRows = changes.added.flatMap((row) =>
+    cellsOf(row)
+      .filter(([column, value]) => timeLike.test(value) && isPolled(row.table, column))
+      .map(([, value]) => ({ subject: `the work that falls due in ${row.table}`, dueAt: timeOf(value) })),
+  );
+  const inQueues = waitingJobs.map(({ queue, dueAt }) => ({
+    subject: `the jobs of the queue ${queue}`,
+    dueAt,
+  }));
+  return polls.length === 0 ? [] : [...inQueues, ...inRows].filter(({ dueAt }) => dueAt > changes.endedAt);
+}
+
+/** Lets the workers poll the data that a request has left. @param shapes of the work that has been found so far. */
+function* findWork(
+  context: Context,
+  recorded: Recorded,
+  kind: "slow" | "delayed",
+  shapes: Set<string>,
+): Task {
+  const { run, log, data, service, background } = context;
+  log.attribute(undefined);
+  yield* background.flush(recordingQuiet);
+  yield* service.start();
+  background.hold();
+  yield* data.restore(recorded.settled);
+  log.clear();
+  const earlier = [...stepsOf(recorded), ...slowPollsAfter(context, recorded)];
+  const tasks = yield* background.drain({
+    quiet: recordingQuiet,
+    owners: ["A"],
+    earlier,
+    wait: promptPeriodMax,
+  });
+  const steps = log.steps.filter(({ by }) => by !== undefined);
+  // The data also holds what earlier requests have left for the workers.
+  const isNew = steps.some((step) => log.isBusiness(step) && !shapes.has(step.shape));
+  if (isNew)
+    recorded.work[kind] = { kind, steps, base: recorded.settled, tasks, quiet: quietAfter(run.now, steps) };
+  for (const { shape } of steps) shapes.add(shape);
 }

@@ -24,4 +24,6 @@ export interface Ledger {
   /** By the shape of a poll, how long a job that it has taken stays with a dead worker. Null if it never returns. */
   readonly leases: Map<string, Micros | null>;
   trials: number;
+  /** Takes the tables that a run has filled like a cache. Those that the script has never set count as caches from now on. */
+  noteCaches(tables: readonly string[]): void;
 }

@@ -28,6 +28,8 @@ export interface Trial extends Outcome {
   readonly wasInterrupted: boolean;
   /** What the other side did meanwhile. A lock of the database does not count as a delay. */
   readonly other?: "delayed" | "responded" | "worked";
+  /** Whether both sides ran at once, so that the owners of their steps had to be guessed. */
+  readonly isGuessed: boolean;
   /** The Redis keys with a time to live that it had written by then. */
   readonly expiries: ReturnType<RedisStore["newExpiries"]>;
 }

@@ -30,13 +30,18 @@ export interface Pair {
 const suffixes: Readonly<Record<Work["kind"], string>> = {
   continuation: " (after the response)",
   job: " (job)",
-  late: " (later job)",
+  slow: " (later job)",
+  delayed: " (later job)",
 };
 
 /** Such as `POST /orders`, or `POST /orders (job)`. */
 export function labelOf({ recorded, work }: Pick<Pair, "recorded" | "work">, side: Side): string {
   const kind = work[side]?.kind;
-  return recorded[side].route + (kind === undefined ? "" : suffixes[kind]);
+  return kind === undefined ? recorded[side].route : labelOfWork(recorded[side], kind);
+}
+
+export function labelOfWork({ route }: Recorded, kind: Work["kind"]): string {
+  return route + suffixes[kind];
 }
 
 /** That of the code which has sent this step. The side of a request includes the request's own work. */
@@ -45,7 +50,7 @@ export function labelOfStep(pair: Pair, side: Side, { shape }: Step): string {
   const sends = ({ steps }: Pick<Work, "steps">): boolean => steps.some((step) => step.shape === shape);
   const own = sends(recorded) ? undefined : Object.values(recorded.work).find(sends);
   return pair.work[side] === undefined && own !== undefined
-    ? recorded.route + suffixes[own.kind]
+    ? labelOfWork(recorded, own.kind)
     : labelOf(pair, side);
 }
 

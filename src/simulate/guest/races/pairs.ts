@@ -62,7 +62,7 @@ export class PairPlanner {
   /** All that the script has changed. A step with an incomplete footprint may use any of them. */
   private readonly tables: readonly string[];
   private readonly accesses: ReadonlyMap<Recorded, Access>;
-  /** The requests that write, or that may write in another state. */
+  /** The requests that write, or that may write in another state. A refusal may have any status, such as that of a redirect. */
   private readonly writers: readonly Recorded[];
   private readonly alike = new Map<string, number>();
 
@@ -86,11 +86,11 @@ export class PairPlanner {
       }),
     );
     this.writers = recording.filter(
-      (one) => one.status > 0 && (this.own(one).writes.length > 0 || isRefusal(one)),
+      (one) => one.status > 0 && (this.own(one).writes.length > 0 || one.request.method !== "GET"),
     );
   }
 
-  /** The pairs of two requests, and those of a request with the work that the script has waited for. */
+  /** The pairs of two requests, and those of a request with any work that is not delayed. */
   requestsAndWork(): PairPlan[] {
     const { recording, writers } = this;
     const selfOverlap = (one: Recorded): number => overlap(this.own(one), this.own(one));
@@ -110,7 +110,7 @@ export class PairPlanner {
     return inRounds(
       [
         ...doubles.map(double),
-        ...this.work(["continuation", "job"]),
+        ...this.work(["continuation", "job", "slow"]),
         ...doubles.filter(hasEffect).map((one) => ({ ...double(one), isAtLimit: true })),
         ...doubles.flatMap((one) => otherUsers(one, recording).map((as) => ({ ...double(one), as }))),
         ...mixed.map(({ a, b }) => ({ a: a.index, b: b.index, from: a.index })),
@@ -154,7 +154,7 @@ export class PairPlanner {
     const requests = this.writers.filter(
       (one) => this.own(one).writes.length > 0 && this.isNew("crash", one, undefined, 1),
     );
-    const works = this.worksOf(["continuation", "job"]).filter(({ one, kind }) =>
+    const works = this.worksOf(["continuation", "job", "slow", "delayed"]).filter(({ one, kind }) =>
       this.isNew(`crash ${kind}`, one, undefined, 1),
     );
     return [
@@ -168,7 +168,7 @@ export class PairPlanner {
   /** A request that only reads can still return another user's data. Each such route is tried once, with two users. */
   private readers(): PairPlan[] {
     const readers = this.recording.filter(
-      (one) => isSuccess(one.status) && one.steps.length > 0 && !this.writers.includes(one),
+      (one) => isSuccess(one.status) && one.steps.length > 0 && this.own(one).writes.length === 0,
     );
     return [...Map.groupBy(readers, ({ route }) => route).values()].flatMap((same) => {
       const last = same.at(-1) as Recorded;
@@ -255,11 +255,6 @@ function inRounds(pairs: readonly PairPlan[], recording: readonly Recorded[]): P
     return { pair, earlier };
   });
   return ranked.sort((x, y) => x.earlier - y.earlier).map(({ pair }) => pair);
-}
-
-/** It may write in another state. */
-function isRefusal({ status, request }: Recorded): boolean {
-  return status >= 400 && request.method !== "GET";
 }
 
 /** Whether two requests have the same user, path and body. */

@@ -7,7 +7,7 @@ import type { Changes, Footprint, Row } from "./stores/store.ts";
 /** A job that has not completed. */
 export interface Job {
   readonly queue: string;
-  readonly state: "waiting" | "running" | "failed";
+  readonly state: "waiting" | "retrying" | "running" | "failed";
   /** In milliseconds since 1970. */
   readonly dueAt: number;
 }
@@ -15,7 +15,7 @@ export interface Job {
 const sqlSchema = /^([^:]+:)?(pgboss|graphile_worker)\./;
 const pgBossStates: Readonly<Record<string, Job["state"]>> = {
   created: "waiting",
-  retry: "waiting",
+  retry: "retrying",
   active: "running",
   failed: "failed",
 };
@@ -67,16 +67,28 @@ export class Queues {
       return { queue, state, dueAt: Date.parse(`${cells["start_after"]}`) };
     }
     if (!("run_at" in cells && "payload" in cells)) return undefined;
+    const idle = Number(cells["attempts"]) > 0 ? "retrying" : "waiting";
     const hasFailed = Number(cells["attempts"]) >= Number(cells["max_attempts"]);
-    const state = cells["locked_at"] !== null ? "running" : hasFailed ? "failed" : "waiting";
+    const state = cells["locked_at"] !== null ? "running" : hasFailed ? "failed" : idle;
     return { queue: "graphile_worker", state, dueAt: Date.parse(`${cells["run_at"]}`) };
   }
 }
 
+/** How many jobs a run has left to be repeated after a failure. Its outcome is then not final. */
+export function retriesIn({ added }: Changes<Row>): number {
+  return added.filter(({ table, cells }) => isQueueRow(table) && cells["job"] === "retrying").length;
+}
+
+export function isQueueRow(table: string): boolean {
+  return table.startsWith("the queue ");
+}
+
 function bullJob(queue: string, cells: Row["cells"]): Job | undefined {
   const has = (field: string): boolean => `[${field}]` in cells;
+  // The next job of a schedule is always waiting.
+  if (/"repeat":/.test(`${cells["[opts]"]}`) || has("rjk")) return undefined;
   if (!has("opts") || (has("finishedOn") && has("returnvalue"))) return undefined;
-  const isRunning = has("processedOn") && !has("failedReason");
-  const state = has("finishedOn") ? "failed" : isRunning ? "running" : "waiting";
+  const unfinished = has("failedReason") ? "retrying" : has("processedOn") ? "running" : "waiting";
+  const state = has("finishedOn") ? "failed" : unfinished;
   return { queue, state, dueAt: Number(cells["[timestamp]"]) + Number(cells["[delay]"] ?? 0) };
 }

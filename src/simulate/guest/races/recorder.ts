@@ -56,13 +56,19 @@ const headBytesMax = 16_384;
 export class Recorder {
   private readonly context: Context;
   /** The connections whose next request is held until the one before it has settled. */
-  private readonly waiting: { readonly end: StreamEnd; readonly release: () => void }[] = [];
+  private readonly waiting: {
+    readonly end: StreamEnd;
+    readonly heldAt: Micros;
+    readonly release: () => void;
+  }[] = [];
   /** The latest request that was let through on each connection. */
   private readonly exchanges = new Map<StreamEnd, Exchange>();
   private readonly secure = new Set<StreamEnd>();
   private readonly generatedIds = new GeneratedIds();
   /** When the service last wrote to the script. */
   private writtenAt: Micros = 0;
+  /** What happened to the first request that never reached the service. */
+  private lost: string | undefined;
 
   constructor(context: Context) {
     this.context = context;
@@ -72,6 +78,7 @@ export class Recorder {
   *record(count: number = Number.POSITIVE_INFINITY): Task<Recorded[] | ScriptFailure> {
     const { run, gate, machine, background } = this.context;
     const recorded: Recorded[] = [];
+    this.context.log.workers.isRecording = true;
     let end: "returned" | ScriptFailure | undefined;
     gate.rules = {
       holdsWrite: (...write) => this.holdsWrite(...write),
@@ -101,15 +108,22 @@ export class Recorder {
       if (next !== undefined) recorded.push(next);
     }
     stop();
+    this.context.log.workers.isRecording = false;
     gate.rules = {};
     background.letRun();
+    if (this.lost !== undefined)
+      return {
+        kind: "client",
+        message: `The script's ${this.lost}`,
+        detail: "Raise the timeout of the script or of the server, or shorten that work for the test.",
+      };
     return typeof end === "object" ? end : recorded;
   }
 
   private *recordNext(earlier: readonly Recorded[], hasFailed: () => boolean): Task<Recorded | undefined> {
     const index = earlier.length;
     const { run, data, log, secrets, background } = this.context;
-    const { end, release } = this.waiting.shift() as Recorder["waiting"][number];
+    const { end, release, heldAt } = this.waiting.shift() as Recorder["waiting"][number];
     background.hold();
     const base = yield* data.capture();
     const exchange: Exchange = { request: new MessageReader() };
@@ -118,8 +132,13 @@ export class Recorder {
     log.attribute("A");
     const sentAt = run.now;
     release();
-    // The script has already given up on it.
-    if (exchange.response === undefined) return undefined;
+    // The script or the service has already given up on it.
+    if (exchange.response === undefined) {
+      const heldSeconds = Math.round((run.now - heldAt) / second);
+      if (heldSeconds > 0)
+        this.lost ??= `request ${index + 1} was given up while the search waited ${heldSeconds} s for the background work of the one before`;
+      return undefined;
+    }
     const { request: sent, response } = exchange;
     yield* background.waitFor(() => response.status !== undefined || hasFailed());
     yield* background.waitFor(() => response.isComplete || hasFailed(), bodyWithin);
@@ -190,7 +209,7 @@ export class Recorder {
         });
       return false;
     }
-    return method !== undefined && this.waiting.push({ end, release }) > 0;
+    return method !== undefined && this.waiting.push({ end, release, heldAt: this.context.run.now }) > 0;
   }
 }
 

@@ -1,7 +1,7 @@
 /** The usual fix for each pattern of race. */
 import type { Witness } from "./findings.ts";
 import { commitOf } from "./points.ts";
-import { hasFoundNothing, isExtension, resultOf, type Step } from "./steps.ts";
+import { hasChanged, hasFoundNothing, isExtension, resultOf, type Step } from "./steps.ts";
 
 const serialize =
   "Run both requests in SERIALIZABLE transactions and retry on error 40001, or first lock a row that both use with SELECT … FOR UPDATE.";
@@ -91,7 +91,7 @@ export function remedyOf(witness: Witness, callees: readonly string[]): string {
 
 function remedyOfCrash({ pair, trial: { steps } }: Witness, missing: Step, hasCalls: boolean): string {
   const effectsOf = (side: string): Step[] =>
-    steps.filter(({ by, writes, isPoll }) => by === side && writes.length > 0 && !isPoll);
+    steps.filter((step) => step.by === side && hasChanged(step) && !step.isPoll);
   const [before, after] = [effectsOf("A"), effectsOf("B")];
   if (pair.work.A?.kind === "continuation")
     return "Work after the response exists only in memory. Do it before you respond, or store a job for it in the request's transaction.";
@@ -101,7 +101,11 @@ function remedyOfCrash({ pair, trial: { steps } }: Witness, missing: Step, hasCa
     return `The call takes effect before anything records it. Give it an idempotency key that stays the same when the ${pair.work.A ? "job" : "request"} is repeated, such as the id of a row that is stored first.`;
   if (pair.work.A !== undefined)
     return "A job can run twice. Record its id under a unique key in the same transaction as its writes, and skip it if the id exists.";
-  if (before.every(({ event }) => event.to === missing.event.to))
+  // Next to a database, Redis is most often a cache.
+  const stores = before.filter(
+    ({ kind, isOfQueue }) => kind !== "redis" || isOfQueue || missing.kind === "redis",
+  );
+  if (stores.length > 0 && stores.every(({ event }) => event.to === missing.event.to))
     return `Put the writes of the request into one ${missing.kind === "redis" ? "MULTI block or Lua script" : "transaction"}.`;
   return "No transaction covers both systems. Store what remains to be done with the first write, in an outbox table, and let a worker do it.";
 }

@@ -78,6 +78,8 @@ export interface RaceResult {
   };
   /** The runs in which two sides were interleaved, or a host was killed. */
   readonly trials: number;
+  /** The background work that was searched, such as `POST /orders (job)`. */
+  readonly work: readonly string[];
   /** The columns that vary by themselves, so that their values were not compared. */
   readonly masked: readonly string[];
   /** The tables that were not compared, because they are caches, or change without any request. */

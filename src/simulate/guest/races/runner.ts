@@ -143,15 +143,22 @@ export class Runner {
         ? "delayed"
         : "responded";
     const answers = first === "A" ? { A: held, B: other } : { A: other, B: held };
-    if (other.endedAt !== undefined && !isLocked()) log.attribute(first);
-    else this.attributeToRunning(answers, serial, { A: answers.A.sentAt, B: answers.B.sentAt });
+    const isGuessed = other.endedAt === undefined || isLocked();
+    if (isGuessed) this.attributeToRunning(answers, serial, { A: answers.A.sentAt, B: answers.B.sentAt });
+    else log.attribute(first);
     hold.release?.();
     const owners = runsWork
       ? [first]
       : pair.work[first]
         ? stage.ownersOf(second)
         : stage.ownersOf(second, first);
-    return { ...(yield* stage.conclude(answers, owners)), wasInterrupted, other: progress, expiries };
+    return {
+      ...(yield* stage.conclude(answers, owners)),
+      wasInterrupted,
+      other: progress,
+      isGuessed,
+      expiries,
+    };
   }
 
   /**
@@ -179,6 +186,7 @@ export class Runner {
       ...outcome,
       wasInterrupted: hold.release !== undefined,
       other: hasWorked ? "worked" : "responded",
+      isGuessed: true,
       expiries: [],
     };
   }
@@ -233,7 +241,7 @@ export class Runner {
     this.attributeToRunning(answers, serial, { A: arrivalOf("A"), B: arrivalOf("B") });
     for (const [i, release] of releases.entries()) run.after(i * Math.abs(point.offset), release);
     const outcome: Outcome = yield* stage.conclude(answers, stage.ownersOf(early, otherSide[early]));
-    return { ...outcome, wasInterrupted, expiries: [] };
+    return { ...outcome, wasInterrupted, isGuessed: true, expiries: [] };
   }
 
   private attributeToRunning(

@@ -1,25 +1,23 @@
 /** Records the script, and examines its pairs. State in memory gets up to two more chances. */
 import type { RacePlan } from "../protocol.ts";
-import { Caches, findCaches } from "./caches.ts";
+import { tasksPerDrainMax } from "./background.ts";
 import type { Context } from "./context.ts";
 import { CrashExamination } from "./crashes.ts";
-import { changedRows, type State, tablesOf } from "./data.ts";
 import { Examination } from "./examination.ts";
 import { Exclusions } from "./exclusions.ts";
 import { Findings, routesIn } from "./findings.ts";
+import { FollowUps } from "./follow-ups.ts";
 import { Gaps } from "./gaps.ts";
-import { findLateWork } from "./late-work.ts";
+import { findDelayedWork, noteUnreachableWork } from "./late-work.ts";
 import type { Ledger, Verdict } from "./ledger.ts";
-import type { SerialRun } from "./outcome.ts";
-import { labelOf, type Pair } from "./pair.ts";
+import { labelOf, labelOfWork } from "./pair.ts";
 import { pairOf } from "./pair-setup.ts";
 import { type PairPlan, PairPlanner } from "./pairs.ts";
-import { type Recorded, Recorder, type ScriptFailure } from "./recorder.ts";
-import { renewedTables } from "./renewals.ts";
+import type { Recorded, ScriptFailure } from "./recorder.ts";
+import { Recordings } from "./recordings.ts";
 import type { RaceResult } from "./results.ts";
 import { Runner } from "./runner.ts";
 import { isSuccess } from "./service.ts";
-import { quietMin } from "./steps.ts";
 import type { Task } from "./task.ts";
 
 /** A pair. With `isRest`, the less likely points of a pair that is counted. */
@@ -27,6 +25,7 @@ type Job = PairPlan & { readonly isRest?: boolean };
 
 /** A limit that is further away than this is not reached. */
 const repeatsMax = 10;
+const lastPhasesShare = 0.4;
 
 export class Search {
   readonly warnings: string[] = [];
@@ -35,22 +34,16 @@ export class Search {
   private readonly context: Context;
   private readonly plan: RacePlan;
   private readonly onProgress: () => void;
-  private readonly deadline: number;
+  private deadline: number;
   private readonly exclusions: Exclusions;
   private readonly ledger: Ledger;
-  /** The first recording, which is complete, and the latest, which may have been stopped early. */
-  private script: readonly Recorded[] = [];
-  private recording: readonly Recorded[] = [];
-  /** Both are derived from `recording`. */
-  private caches = new Caches([], new Set());
-  private renewed: readonly string[] = [];
-  private cacheTables: ReadonlySet<string> = new Set();
-  /** By request and kind of work, the requests that do something else while that work is waiting. */
-  private readonly sensitive = new Map<string, Set<number>>();
-  private origin: State = new Map();
-  /** Every job that has been planned is in `open`, or counted as later, tried, skipped or not judged. */
+  private readonly recordings: Recordings;
+  private readonly followUps: FollowUps;
+  /** The labels of the background work that has been a side. */
+  private readonly searchedWork = new Set<string>();
+  /** Every job that has been planned is in `open` or `postponed`, or counted as tried, skipped or not judged. */
   private readonly open = new Set<Job>();
-  private later = 0;
+  private postponed: Job[] = [];
   private tried = 0;
   private skipped = 0;
   private readonly notJudged: string[] = [];
@@ -74,7 +67,14 @@ export class Search {
       memorySearched: new Set(),
       leases: new Map(),
       trials: 0,
+      noteCaches: (tables) => {
+        const isSet = (table: string): boolean =>
+          this.script.some(({ changes }) => changes.added.some((row) => row.table === table));
+        for (const table of tables) if (!isSet(table)) this.exclusions.automatic.add(table);
+      },
     };
+    this.recordings = new Recordings(context);
+    this.followUps = new FollowUps(this.ledger.gaps);
   }
 
   get findingsVersion(): number {
@@ -86,8 +86,14 @@ export class Search {
     return {
       findings: ledger.findings.all,
       requests: this.script.length,
-      pairs: { tried, skipped, notJudged: [...new Set(notJudged)], remaining: this.open.size + this.later },
+      pairs: {
+        tried,
+        skipped,
+        notJudged: [...new Set(notJudged)],
+        remaining: this.open.size + this.postponed.length,
+      },
       trials: ledger.trials,
+      work: [...this.searchedWork].sort(),
       masked: [...ledger.masked].filter((name) => !name.startsWith("a later ")).sort(),
       uncompared: [...this.exclusions.automatic].sort(),
       unsearched: ledger.gaps.subjects,
@@ -102,52 +108,48 @@ export class Search {
 
   /** @param isSearching called once the script has succeeded. */
   *run(isSearching: () => void): Task<ScriptFailure | undefined> {
-    const { data, log } = this.context;
-    const beforeIdle = yield* data.capture();
-    yield* log.watchIdle();
-    this.origin = yield* data.capture();
-    const recording = yield* new Recorder(this.context).record();
-    if (!Array.isArray(recording)) return recording;
-    isSearching();
-    this.script = recording;
+    const { context, recordings, ledger } = this;
+    const failure = yield* recordings.recordFirst(isSearching);
+    if (failure !== undefined) return failure;
+    const recording = recordings.script;
     const unknown = routesIn(this.plan.only ?? "").find(
       (name) => !recording.some(({ route }) => route === name),
     );
     if (this.plan.only !== undefined && unknown !== undefined)
       this.error = `The script sends no request with the route ${JSON.stringify(unknown)}. Copy the finding's name from a report.`;
-    yield* data.generateIdsFor("replaying");
-    this.cacheTables = yield* findCaches(this.context, recording);
-    this.use(recording);
-    const steps = recording.flatMap((one) => [one, ...Object.values(one.work)].flatMap(({ steps }) => steps));
-    const written = new Set(steps.flatMap(({ writes }) => writes));
-    const background = new Set(
-      tablesOf(changedRows(beforeIdle, this.origin))
-        .values()
-        .filter((table) => !written.has(table) && !log.queues.isBookkeeping(table)),
-    );
-    for (const table of [...background, ...this.cacheTables]) this.exclusions.automatic.add(table);
-    const planner = (): PairPlanner => new PairPlanner(this.recording, background, log.queues.isBookkeeping);
+    for (const table of [...recordings.background, ...recordings.cacheTables, ...recordings.tickingColumns])
+      this.exclusions.automatic.add(table);
+    const planner = (): PairPlanner =>
+      new PairPlanner(recordings.current, recordings.background, context.log.queues.isBookkeeping);
     const pairs = planner().requestsAndWork();
     const plain = pairs.filter(
       ({ as, isAtLimit, work }) => as === undefined && !isAtLimit && work === undefined,
     );
     this.skipped = (recording.length * (recording.length + 1)) / 2 - plain.length;
-    const crashes = this.plan.crashes ? planner().crashes() : [];
-    this.later = crashes.length;
     this.noteUnrecorded();
+    noteUnreachableWork(context, recording, ledger.gaps);
+    const isCrashing = this.plan.crashes && !this.isInMemory;
+    if (this.plan.crashes && !isCrashing)
+      ledger.gaps.add("crashes", "The service keeps its SQLite database in memory. Give it a file.");
 
+    // Delayed jobs and crashes come last, but a budget must not go to the other pairs alone.
+    const { deadline } = this;
+    if (isCrashing || recording.some(({ waitingJobs }) => waitingJobs.length > 0))
+      this.deadline -= (this.plan.budgetMs ?? 0) * lastPhasesShare;
     yield* this.complete(pairs, true);
+    this.deadline = deadline;
+    this.postponed = [...this.open];
+    this.open.clear();
     if (!this.isOver) {
-      if (this.recording.length < this.script.length && !(yield* this.recordAgain(this.script.length)))
-        this.use(this.script);
-      yield* findLateWork(this.context, this.recording, this.ledger.gaps);
-      yield* this.complete(planner().work(["late"]), false);
+      if (recordings.current.length < recording.length) yield* recordings.recordAll();
+      yield* findDelayedWork(context, recordings.current, ledger.gaps);
+      yield* this.complete(planner().work(["delayed"]), false);
     }
-    this.later = 0;
-    if (!this.isInMemory) yield* this.complete(crashes, true);
-    else if (crashes.length > 0)
-      this.ledger.gaps.add("crashes", "The service keeps its SQLite database in memory. Give it a file.");
-    if (this.isOver || this.plan.only !== undefined) return undefined;
+    if (isCrashing) yield* this.complete(planner().crashes(), true);
+    yield* this.complete(this.postponed.splice(0), true);
+    if (this.plan.only !== undefined) return undefined;
+    this.noteUnreached();
+    if (this.isOver) return undefined;
     this.noteRefusals();
     this.warnings.push(...this.exclusions.warnings());
     return undefined;
@@ -170,6 +172,17 @@ export class Search {
   }
 
   private noteUnrecorded(): void {
+    for (const table of this.recordings.strayTables)
+      this.ledger.gaps.add(
+        `some late writes to ${table}`,
+        "They followed a pause of more than 4 s. Shorten it for the test.",
+      );
+    for (const { route, work } of this.script)
+      if ((work.job?.tasks ?? 0) >= tasksPerDrainMax)
+        this.ledger.gaps.add(
+          `some jobs of ${route}`,
+          `It causes ${tasksPerDrainMax} or more. Further ones run in no fixed order.`,
+        );
     for (const { route, index, isUnobserved, status } of this.script)
       if (isUnobserved)
         this.ledger.gaps.add(
@@ -177,6 +190,18 @@ export class Search {
           "It created or altered tables, or opened its database. Send a request that does so first, such as in the setup.",
         );
       else if (status === 0) this.ledger.gaps.add(route, "It got no response, or one that never ends.");
+  }
+
+  /** Names the kinds of pair that the budget has left, which their count does not show. */
+  private noteUnreached(): void {
+    const reason = "The budget ended first. Raise it, or shorten the script.";
+    for (const { work, isCrash } of this.open) {
+      const label = work && labelOfWork(this.script[work.of] as Recorded, work.kind);
+      if (isCrash) this.ledger.gaps.add("some crashes, or all", reason);
+      else if (label !== undefined && !this.searchedWork.has(label)) this.ledger.gaps.add(label, reason);
+    }
+    if (this.isOver && this.script.some(({ waitingJobs, work }) => waitingJobs.length > 0 && !work.delayed))
+      this.ledger.gaps.add("delayed jobs", reason);
   }
 
   private noteRefusals(): void {
@@ -188,6 +213,10 @@ export class Search {
           `a successful ${route}`,
           "It was refused in every state that was tried. Let the script also send it when it succeeds.",
         );
+  }
+
+  private get script(): readonly Recorded[] {
+    return this.recordings.script;
   }
 
   /** Whether a restart loses data. */
@@ -214,16 +243,15 @@ export class Search {
     // Each recording stops after the pair, in case the script logs out. It then serves the earlier pairs too.
     for (const job of [...this.open].sort((x, y) => lastOf(y) - lastOf(x) || y.a - x.a)) {
       if (this.isOver || hopeless.has(job.a) || hopeless.has(job.b)) continue;
-      if (this.recording !== this.script && (yield* this.attempt(job, false, reasons))) continue;
-      if (!(yield* this.recordAgain(lastOf(job) + 1))) return;
+      if (this.recordings.current !== this.script && (yield* this.attempt(job, false, reasons))) continue;
+      if (!(yield* this.recordings.recordAgain(lastOf(job) + 1))) return;
       if (!(yield* this.attempt(job, false, reasons)) && isPlainDouble(job)) hopeless.add(job.a);
     }
   }
 
   private *retryWithRestarts(reasons: Map<Job, string>): Task {
     if (this.open.size === 0 || this.isOver) return;
-    // Tables that the script has created remain, which may keep it from running again. Its first recording is still valid.
-    if (!(yield* this.recordAgain(this.script.length))) this.use(this.script);
+    yield* this.recordings.recordAll();
     const hopeless = new Map<number, string>();
     for (const job of this.open) {
       if (this.isOver) return;
@@ -233,32 +261,6 @@ export class Search {
       if (isPlainDouble(job)) hopeless.set(job.a, reason);
       this.giveUp(job, reason);
     }
-  }
-
-  /** @returns whether the script has sent the same requests as before. */
-  private *recordAgain(count: number): Task<boolean> {
-    const { data, service, log, background } = this.context;
-    yield* background.flush(quietMin);
-    yield* service.start();
-    yield* data.restore(this.origin);
-    service.kill();
-    yield* service.start();
-    yield* log.settle(quietMin);
-    yield* data.restore(this.origin);
-    yield* data.generateIdsFor("recording");
-    const recording = yield* new Recorder(this.context).record(count);
-    yield* data.generateIdsFor("replaying");
-    const isAlike = ({ index, request, status }: Recorded): boolean =>
-      request.method === this.script[index]?.request.method && status === this.script[index].status;
-    if (!Array.isArray(recording) || recording.length < count || !recording.every(isAlike)) return false;
-    this.use(recording);
-    return true;
-  }
-
-  private use(recording: readonly Recorded[]): void {
-    this.recording = recording;
-    this.caches = new Caches(recording, this.cacheTables);
-    this.renewed = [...renewedTables(recording)];
   }
 
   /** @returns false if the job stays open. */
@@ -286,7 +288,8 @@ export class Search {
   }
 
   private *examine(job: Job, restarts: boolean): Task<Verdict> {
-    const { context, recording, caches, renewed, ledger } = this;
+    const { context, ledger } = this;
+    const { current: recording, caches, renewed } = this.recordings;
     const setting = { recording, caches, renewed, restarts, service: context.service };
     let pair = lastOf(job) < recording.length ? pairOf(job, setting) : undefined;
     if (pair === undefined) return { type: "unrepeatable", reason: "the script cannot be run again" };
@@ -306,44 +309,9 @@ export class Search {
     const verdict = yield* examination.interleave(job.isRest ? "others" : "likeliest");
     if (verdict.type === "unrepeatable" || job.isRest) return verdict;
     if (examination.hasMorePoints) this.open.add({ ...job, isRest: true });
-    this.followUp(job, pair, examination);
+    if (pair.work.A !== undefined) this.searchedWork.add(labelOf(pair, "A"));
+    for (const next of this.followUps.of(job, pair, examination)) this.enqueue(next);
     return verdict;
-  }
-
-  /** Adds the pairs that the serial runs of this one call for. */
-  private followUp(job: Job, pair: Pair, examination: Examination): void {
-    const { a, b, work } = job;
-    const [early, late] = (["B", "A"] as const).map((side) =>
-      examination.serial.find(({ first }) => first === side),
-    );
-    if (early === undefined || late === undefined || (work !== undefined && work.role !== "side")) return;
-    const tablesIn = (steps: Recorded["steps"]): number =>
-      new Set(steps.flatMap(({ writes }) => writes)).size;
-    // B may need what the script did before it.
-    const isPremature =
-      !isSuccess(early.answers.B.status) ||
-      tablesIn(early.traces.B.steps) !== tablesIn(pair.recorded.B.steps);
-    if (work === undefined) {
-      // From that state, A is a repetition.
-      if (job.from !== b && isPremature) this.enqueue({ ...job, from: b });
-      return;
-    }
-    if (b > a + 1 && !work.replays && isPremature) this.enqueue({ ...job, work: { ...work, replays: true } });
-    else if (b > a && isSuccess(pair.recorded.B.status) && !examination.hasEffect("B"))
-      this.ledger.gaps.add(
-        `${labelOf(pair, "A")} with ${labelOf(pair, "B")}`,
-        "The request succeeded in the script, but was refused when it was sent with that work.",
-      );
-    // A request that does something else while the work is waiting may also race with itself only then.
-    const behaviourOf = ({ answers, traces }: SerialRun): string =>
-      [isSuccess(answers.B.status), ...new Set(traces.B.steps.map(({ shape }) => shape))].join("\n");
-    if (!isSuccess(early.answers.B.status) || behaviourOf(early) === behaviourOf(late)) return;
-    const key = `${work.of} ${work.kind}`;
-    const sensitive = this.sensitive.getOrInsert(key, new Set()).add(b);
-    for (const other of sensitive) {
-      const [first, second] = [Math.min(other, b), Math.max(other, b)];
-      this.enqueue({ a: first, b: second, from: first, work: { ...work, role: "pending" } });
-    }
   }
 }
 

@@ -3,7 +3,7 @@ import { abridgedSql } from "../../databases/sql-text.ts";
 import type { StaleRead } from "./cause.ts";
 import { commitOf } from "./points.ts";
 import type { RaceStep } from "./results.ts";
-import { hasFailed, resultOf, type Side, type Step, touched } from "./steps.ts";
+import { hasChanged, hasFailed, resultOf, type Side, type Step, touched } from "./steps.ts";
 
 const stepsMax = 40;
 /** Of the steps before the stale read. */
@@ -61,7 +61,7 @@ export function shownSteps(
 export function crashSteps(steps: readonly Step[], missing: Step, differing: readonly string[]): RaceStep[] {
   const effectsOf = (side: Side): Step[] =>
     withoutWaits(steps).filter(
-      (step) => step.by === side && (step.writes.length > 0 || step.control !== undefined || hasFailed(step)),
+      (step) => step.by === side && (hasChanged(step) || step.control !== undefined || hasFailed(step)),
     );
   const before = effectsOf("A");
   const isLasting = (step: Step): boolean =>

@@ -8,6 +8,7 @@ import type { HttpRequest } from "./http-message.ts";
 import type { Outcome } from "./outcome.ts";
 import type { Pair } from "./pair.ts";
 import type { Trace } from "./points.ts";
+import { retriesIn } from "./queues.ts";
 import type { Recorded } from "./recorder.ts";
 import type { Answer } from "./service.ts";
 import { type BySide, hasFailed, quietMin, type Side } from "./steps.ts";
@@ -90,10 +91,19 @@ export class Stage {
     const { pending, prelude } = this.pair;
     const earlier = [...(pending?.steps ?? []), ...prelude.flatMap(({ steps }) => steps)];
     const [from, known] = [run.now, new Set(log.steps.filter(({ by }) => by !== undefined))];
+    const mayBeBatch = new Set(owners).size > 1 || prelude.some(({ work }) => work.job !== undefined);
     // A worker may sleep for longer than usual while it knows of a delayed job.
-    const isAwaited = pending?.kind === "late" && owners[0] === "A" && !log.work.some(({ isPoll }) => isPoll);
+    const isAwaited =
+      pending?.kind === "delayed" && owners[0] === "A" && !log.work.some(({ isPoll }) => isPoll);
     const wait = isAwaited ? promptPeriodMax : 0;
-    const tasks = yield* background.drain({ quiet: this.quiet, owners, earlier, wait, ...options });
+    const tasks = yield* background.drain({
+      quiet: this.quiet,
+      owners,
+      earlier,
+      wait,
+      mayBeBatch,
+      ...options,
+    });
     const steps = log.steps.filter((step) => !known.has(step) && step.by === owners[0]);
     return { steps, arrivedAt: steps[0]?.event.at ?? from, duration: run.now - from, tasks };
   }
@@ -133,7 +143,7 @@ export class Stage {
     yield* background.finish(answers.A, answers.B);
     yield* this.drain(owners, { isLastFirst });
     const firstPoll = log.work.findIndex(({ isPoll }) => isPoll);
-    if (firstPoll >= 0 && log.work.slice(firstPoll).some(hasFailed))
+    if (firstPoll >= 0 && (log.work.slice(firstPoll).some(hasFailed) || retriesIn(yield* this.changes()) > 0))
       yield* this.drain(owners, { wait: retryWithin });
     log.onStep = undefined;
     log.attribute(undefined);

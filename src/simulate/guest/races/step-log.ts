@@ -31,6 +31,8 @@ export class StepLog {
   private worked: Step[] = [];
   /** The polls whose results have not been examined, each with the BEGIN before it. They outlast `clear`. */
   private readonly openPolls = new Map<Step, Step | undefined>();
+  /** The last poll that may have found only a job of a schedule. It counts once a step follows that is not routine. */
+  private doubtful: { readonly poll: Step; readonly begin: Step | undefined } | undefined;
   /** The latest step of each connection. */
   private readonly latest = new Map<string, Step>();
 
@@ -56,6 +58,8 @@ export class StepLog {
     this.examinePolls();
     this.steps = [];
     this.worked = [];
+    this.doubtful = undefined;
+    this.workers.requests.clear();
   }
 
   /** Whether it uses anything but the tables of a queue. */
@@ -70,6 +74,8 @@ export class StepLog {
     this.examinePolls();
     const connection = event.kind === "statement" ? event.connection : undefined;
     const call = this.describe({ host: event.host, to: event.to, connection, text, values });
+    // The gate does not see the statements of SQLite.
+    if (call.kind === "sqlite") this.noteArrival(call);
     const isPoll = call.control === undefined && this.workers.isRoutine(call);
     this.queues.learn(call);
     const isOfQueue = touched(call).length > 0 && !this.isBusiness(call);
@@ -85,6 +91,11 @@ export class StepLog {
         this.openPolls.delete(oldest);
       this.openPolls.set(step, begin);
     } else if (step.control === undefined) {
+      const { doubtful } = this;
+      if (doubtful?.poll.host === step.host && this.workers.requests.size === 0 && this.isBusiness(step)) {
+        this.addWork(doubtful.poll, doubtful.begin);
+        this.doubtful = undefined;
+      }
       this.addWork(step, begin);
       if (step.writes.length > 0 || step.unknown === "writes") this.writers.set(step.shape, step);
     } else if (step.control !== "begin" && previous?.by !== undefined) {
@@ -95,6 +106,13 @@ export class StepLog {
       this.latest.set(step.connection, step);
     this.steps.push(step);
     this.onStep?.(step);
+  }
+
+  noteArrival(call: Call): void {
+    this.workers.noteArrival(
+      call,
+      this.isBusiness(call) && this.worked.every(({ writes }) => writes.length === 0),
+    );
   }
 
   /** @param call one without a connection is an HTTP request. */
@@ -129,11 +147,13 @@ export class StepLog {
     };
   }
 
-  /** Learns which steps occur without a request. */
-  *watchIdle(): Task {
+  /** Learns which steps occur without a request. @param between runs once each prompt worker has had its first turn. */
+  *watchIdle(between: () => Task): Task {
     this.clear();
     const from = this.time.now;
-    yield* sleep(this.time, 2 * promptPeriodMax + second);
+    yield* sleep(this.time, promptPeriodMax);
+    yield* between();
+    yield* sleep(this.time, promptPeriodMax + second);
     while (this.time.now < from + idleWatchMax && this.steps.length < idleStepsMax)
       yield* sleep(this.time, second);
     this.workers.learn(this.steps);
@@ -167,6 +187,10 @@ export class StepLog {
       const isMaintenance = this.workers.isSlow(poll) && !this.isBusiness(poll);
       if (isMaintenance || hasFailed(poll) || !this.workers.hasFoundWork(poll) || this.isRepetition(poll))
         continue;
+      if (this.workers.findsByItself(poll)) {
+        this.doubtful = poll.isBlocking ? this.doubtful : { poll, begin };
+        continue;
+      }
       // It may have begun to wait long ago.
       if (poll.isBlocking) this.steps = [...this.steps.filter((step) => step !== poll), poll];
       this.addWork(poll, begin);

@@ -60,6 +60,12 @@ export function hasFailed({ event }: Step): boolean {
   return event.kind === "statement" && event.end?.isError === true;
 }
 
+/** Whether a write may have had an effect. Redis answers 0 to some that have. */
+export function hasChanged(step: Step): boolean {
+  const mayWrite = step.writes.length > 0 || step.unknown === "writes";
+  return mayWrite && !hasFailed(step) && (step.kind === "redis" || !hasFoundNothing(step));
+}
+
 export function waitsForLock({ event }: Step): boolean {
   return event.kind === "statement" && event.blockers !== undefined && event.end === undefined;
 }

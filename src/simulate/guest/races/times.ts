@@ -19,8 +19,8 @@ interface Known {
 }
 
 export const someTime = "<time>";
-/** As JSON, a date, or the seconds or milliseconds since 1970. */
-export const timeLike: RegExp = /^"\d{4}-\d\d-\d\d[T ]\d\d:\d\d|^"?1\d{9}(\d{3})?(\.\d+)?"?$/;
+/** As JSON, a date, or the seconds or milliseconds from 1970 until the years in which a simulation runs. */
+export const timeLike: RegExp = /^"\d{4}-\d\d-\d\d[T ]\d\d:\d\d|^"?1[78]\d{8}(\d{3})?(\.\d+)?"?$/;
 /** Covers clocks with a resolution of seconds. */
 const slackMs = 2_000;
 const knownPerColumnMax = 200;
@@ -60,7 +60,8 @@ export class Times {
   }
 }
 
-function timeOf(json: string): number {
+/** @param json a value that is `timeLike`. @returns milliseconds since 1970. */
+export function timeOf(json: string): number {
   const text = json.replaceAll('"', "");
   if (/^[\d.]+$/.test(text)) return Number(text) * (Number(text) < 1e11 ? 1_000 : 1);
   return Date.parse(/(Z|[+-]\d\d(:?\d\d)?)$/.test(text) ? text : `${text}Z`);

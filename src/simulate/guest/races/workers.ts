@@ -12,6 +12,14 @@ interface Routine {
   readonly period: Micros;
   /** The result of a poll that finds nothing. Undefined for a heartbeat, whose results vary. */
   readonly idleResult: string | undefined;
+  /** Whether it has found something from time to time, such as the jobs of a schedule. */
+  readonly findsByItself: boolean;
+  /** The shortest time between two of them. */
+  readonly gapMin: Micros;
+  /** When the last one reached its server, which may be long before it was executed. */
+  arrivedAt: Micros;
+  /** Whether a request sends it too. It then counts as the request's whenever one is running. */
+  isShared: boolean;
   /** When it last began a round of statements. */
   sentAt: Micros;
 }
@@ -21,6 +29,10 @@ export const promptPeriodMax: Micros = 11 * second;
 const roundMax: Micros = second;
 
 export class Workers {
+  /** The service's ends of the requests that it has not begun to answer. */
+  readonly requests: Set<object> = new Set();
+  /** Set while the script is recorded. Only then is it known that no earlier work keeps a worker busy. */
+  isRecording = false;
   private readonly time: Time;
   /** By shape. */
   private readonly routines = new Map<string, Routine>();
@@ -45,12 +57,19 @@ export class Workers {
       const [result = "null", ...others] = new Set(
         steps.filter((one) => !hasFoundNothing(one)).map(resultOf),
       );
-      const idleResult = others.length === 0 ? result : undefined;
+      const findsByItself = steps.some(hasFoundNothing) && !steps.every(hasFoundNothing);
+      const idleResult = steps.some(hasFoundNothing) ? "null" : others.length === 0 ? result : undefined;
       this.routines.set(shape, {
         step,
         hosts: new Set(steps.map(({ host }) => host)),
         period,
         idleResult,
+        findsByItself,
+        gapMin: steps
+          .slice(1)
+          .reduce((min, { event }, i) => Math.min(min, event.at - (steps[i] as Step).event.at), period),
+        arrivedAt: last.event.at,
+        isShared: false,
         sentAt: last.event.at,
       });
     }
@@ -60,8 +79,23 @@ export class Workers {
   isRoutine({ shape, isBlocking, host }: Call): boolean {
     const routine = this.routines.get(shape);
     if (!routine?.hosts.has(host)) return isBlocking === true;
+    if (routine.isShared && this.requests.size > 0) return false;
     const elapsed = this.time.now - routine.sentAt;
     return routine.period <= promptPeriodMax || elapsed < roundMax || elapsed > routine.period / 2;
+  }
+
+  /** @param isUnprompted whether nothing can have woken a worker early, because the running request has written nothing. */
+  noteArrival({ shape, host }: Call, isUnprompted: boolean): void {
+    const routine = this.routines.get(shape);
+    if (!routine?.hosts.has(host) || (routine.isShared && this.requests.size > 0)) return;
+    if (
+      this.isRecording &&
+      isUnprompted &&
+      this.requests.size > 0 &&
+      this.time.now - routine.arrivedAt < 0.9 * routine.gapMin
+    )
+      routine.isShared = true;
+    else routine.arrivedAt = this.time.now;
   }
 
   noteSent({ shape }: Step): void {
@@ -75,6 +109,10 @@ export class Workers {
 
   isHeartbeat({ shape }: Footprint): boolean {
     return this.routines.has(shape) && this.routines.get(shape)?.idleResult === undefined;
+  }
+
+  findsByItself({ shape }: Footprint): boolean {
+    return this.routines.get(shape)?.findsByItself === true;
   }
 
   hasFoundWork(poll: Step): boolean {

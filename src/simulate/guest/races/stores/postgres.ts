@@ -91,6 +91,7 @@ const install = `create schema quorumlog_races;
       execute format('insert into %1$s (%2$s) overriding system value
         select %2$s from (select (x::%3$s).* from unnest($1) x) r', change.name, columns, row_type) using change.added;
     end loop;
+    if exists (select from quorumlog_races.journal) then raise 'the service keeps writing during a restore'; end if;
   end $$`;
 
 const listLayouts = `select c.oid::regclass::text as name, (select string_agg(attnum || ' ' || atttypid, ',' order by attnum)

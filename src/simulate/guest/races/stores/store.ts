@@ -49,7 +49,10 @@ export interface Store<Own extends Item = Item> {
   readonly layouts?: ReadonlyMap<string, string>;
   /** What has been committed since the previous call. An update is a removal and an addition. */
   takeChanges(): Task<Changes<Own>>;
-  /** Changes the data without side effects. `takeChanges` has just been called, and will not report this. */
+  /**
+   * Changes the data without side effects. `takeChanges` has just been called, and will not report this.
+   * @throws StoreError without an effect, also if the service has written since.
+   */
   apply(changes: Changes<Own>): Task;
   footprint(text: string, values: readonly unknown[]): Footprint;
   /** `recording` makes the store generate the ids that it did at first, and `replaying` ids that it never has. */

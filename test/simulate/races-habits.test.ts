@@ -1,0 +1,76 @@
+import { expect } from "chai";
+import { postgres, redis } from "quorumlog/simulate";
+import { needsPostgres } from "./support/postgres.ts";
+import { inProject } from "./support/project.ts";
+import { posting, search } from "./support/races.ts";
+
+describe("findRaces on the habits of workers", () => {
+  needsPostgres();
+  inProject();
+  const schema = `create table orders as select 'paid' as status;
+create table beats (id int primary key, count int);
+insert into beats values (1, 0);
+create table jobs (due timestamptz);
+create table totals as select 1500000000::int8 as n, 0 as version;`;
+  const run = (habit: string, options: object = {}) =>
+    search({
+      hosts: {
+        app: "races/habits.js",
+        db: postgres({ schema }),
+        ...(/schedule|retry/.test(habit) && { cache: redis() }),
+      },
+      env: { DATABASE_URL: "postgres://app@db/app", HABIT: habit },
+      ...posting("/order", "/cancel"),
+      ...options,
+    });
+
+  const findings = {
+    delay: ["a delayed job of the service's own queue", "POST /order (later job): orders"],
+    pause: ["a job that pauses for seconds", "POST /order (job): orders"],
+    gauge: [
+      "a lost update whose read a gauge sends too, of a counter as long as a time",
+      "POST /order: totals",
+    ],
+    redirect: [
+      "a request that the script sends only when it is refused, with a redirect",
+      "POST /cancel: orders",
+    ],
+  };
+  for (const [habit, [title, name]] of Object.entries(findings))
+    it(`reports ${title}`, async () => {
+      const summary = await run(habit);
+      expect(
+        summary.findings.map((finding) => finding.name),
+        summary.report,
+      ).to.deep.equal([name]);
+    });
+
+  it("names the table of work that begins long after its response", async () => {
+    expect((await run("stray")).unsearched).to.deep.equal(["some late writes to totals"]);
+  });
+
+  it("does not compare a column that a schedule changes, nor wait for its jobs", async () => {
+    const { report, findings, uncompared, unsearched } = await run("schedule");
+    expect([report, findings, uncompared, unsearched]).to.deep.equal([undefined, [], ["totals.version"], []]);
+  });
+
+  it("restores the data although a heartbeat commits meanwhile", async () => {
+    const { report, error, trials } = await run("heartbeat");
+    expect([report, error, trials > 0]).to.deep.equal([undefined, undefined, true]);
+  });
+
+  it("waits for a job that has failed on a conflict to be repeated", async () => {
+    const { report, findings, work } = await run("retry");
+    expect([report, findings, work]).to.deep.equal([undefined, [], ["POST /order (job)"]]);
+  });
+
+  it("waits for a lease of hours after a crash, although another job has run meanwhile", async () => {
+    const { report, findings, trials } = await run("lease", { crashes: true });
+    expect([report, findings, trials > 0]).to.deep.equal([undefined, [], true]);
+  });
+
+  it("names the work and the crashes that a budget has left", async () => {
+    const { unsearched } = await run("pause", { crashes: true, budgetSeconds: 0.001 });
+    expect(unsearched).to.have.members(["POST /order (job)", "some crashes, or all"]);
+  });
+});
