@@ -12,8 +12,9 @@ import { isNext, stepNamed } from "./holds.ts";
 import { Judge } from "./judge.ts";
 import type { Ledger, Verdict } from "./ledger.ts";
 import type { Outcome, SerialRun } from "./outcome.ts";
-import type { Pair } from "./pair.ts";
+import { labelOf, type Pair } from "./pair.ts";
 import { commitOf, nameOf, type StepName } from "./points.ts";
+import { countJobs } from "./queues.ts";
 import { Runner } from "./runner.ts";
 import { Stage } from "./stage.ts";
 import { hasChanged, type Step } from "./steps.ts";
@@ -61,7 +62,12 @@ export class CrashExamination {
     serial.push(first, yield* runner.serial("A"));
     const instability = this.judge([]).instability();
     if (instability !== undefined) return { type: "unrepeatable", reason: instability };
-    for (const missing of points) {
+    if (points.length > pointsMax)
+      ledger.gaps.add(
+        `late crashes of ${labelOf(pair, "A")}`,
+        `Only its first ${pointsMax} effects were followed by one.`,
+      );
+    for (const missing of points.slice(0, pointsMax)) {
       const point = {
         ...nameOf(missing, steps),
         usual: steps.filter(({ shape }) => shape === missing.shape).length,
@@ -138,7 +144,7 @@ export class CrashExamination {
     yield* service.start();
   }
 
-  /** Hours of waiting have effects of their own, such as the removal of expired rows. */
+  /** Waiting has effects of its own, such as delayed jobs that fall due, and the removal of expired rows. */
   private *withoutCrash(downtimes: readonly Micros[]): Task<Outcome> {
     const { stage } = this;
     yield* stage.reset();
@@ -164,10 +170,13 @@ export class CrashExamination {
     let isDone = false;
     for (const lease of known === null ? [0] : leases.filter((one) => one === 0 || one >= (known ?? 0))) {
       if (lease > 0) yield* this.restart(lease);
-      if (lease > 0) downtimes.push(lease);
+      downtimes.push(lease);
+      const isMadeUpInTime = yield* until(run, redeliveryWithin, isMadeUp);
+      yield* log.settle(this.stage.quiet);
+      const changes = yield* this.stage.changes();
       isDone =
-        (yield* until(run, redeliveryWithin, isMadeUp)) ||
-        this.judge([]).crash(yield* this.stage.changes(), false) === undefined;
+        (isMadeUpInTime && countJobs(changes, "running") === 0) ||
+        this.judge([]).crash(changes, false) === undefined;
       if (isDone && known === undefined) this.ledger.leases.set(queue, lease);
       if (isDone) break;
     }
@@ -211,5 +220,5 @@ function crashPoints(steps: readonly Step[], isOwed: boolean): Step[] {
     }
     isPartial ||= lasting.has(step) && step.control !== "rollback";
   }
-  return points.slice(0, pointsMax);
+  return points;
 }

@@ -37,7 +37,7 @@ const pathCharsMax = 300;
 const bodyCharsMax = 200;
 
 /** The route with the stale read, and the table. Without such a read, both routes and the tables that differ. */
-export function findingName({ pair, anomaly, stale }: Witness): string {
+function findingName({ pair, anomaly, stale }: Witness): string {
   if (stale !== undefined) return `${labelOfStep(pair, stale.side, stale.step)}: ${stale.table}`;
   const table = anomaly.tables.find((name) => !isQueueRow(name)) ?? anomaly.tables[0];
   if (anomaly.kind === "crash") return `${labelOf(pair, "A")}: ${table} after a crash`;

@@ -3,7 +3,7 @@ import type { RowChanges } from "./data.ts";
 import { areSame, type Effect, type Exclusion, Masks, without } from "./effects.ts";
 import { statusMeantBy } from "./graphql.ts";
 import type { Outcome, SerialRun } from "./outcome.ts";
-import { retriesIn } from "./queues.ts";
+import { countJobs } from "./queues.ts";
 import { generatedWords, leakedValue, lostValue } from "./responses.ts";
 import type { RaceFinding } from "./results.ts";
 import { isSuccess } from "./service.ts";
@@ -108,7 +108,8 @@ export class Judge {
         lostValue(trial, rights, this.isDouble) ?? (mayLeak ? leakedValue(trial, rights) : undefined);
       return detail === undefined ? undefined : { ...anomaly("value"), detail };
     }
-    if (rights.every(({ changes }) => retriesIn(changes) < retriesIn(trial.changes))) return undefined;
+    if (rights.every(({ changes }) => countJobs(changes, "retrying") < countJobs(trial.changes, "retrying")))
+      return undefined;
     const hasError = sides.some((side) => isError(statusMeantBy(trial.answers[side])));
     if (this.isRefusal(trial)) {
       // The database has asked the client to try again, which is how a stricter isolation level works.

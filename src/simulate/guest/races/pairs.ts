@@ -8,7 +8,7 @@ import { isSuccess } from "./service.ts";
 import { type Step, touched } from "./steps.ts";
 
 /** How the background work of a request takes part in a pair. */
-export interface WorkPlan {
+interface WorkPlan {
   readonly of: number;
   readonly kind: Work["kind"];
   /**

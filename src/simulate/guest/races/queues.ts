@@ -74,9 +74,9 @@ export class Queues {
   }
 }
 
-/** How many jobs a run has left to be repeated after a failure. Its outcome is then not final. */
-export function retriesIn({ added }: Changes<Row>): number {
-  return added.filter(({ table, cells }) => isQueueRow(table) && cells["job"] === "retrying").length;
+/** How many jobs a run has left in a state. If one is running or retrying, its outcome is not final. */
+export function countJobs({ added }: Changes<Row>, state: Job["state"]): number {
+  return added.filter(({ table, cells }) => isQueueRow(table) && cells["job"] === state).length;
 }
 
 export function isQueueRow(table: string): boolean {

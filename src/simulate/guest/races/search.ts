@@ -21,7 +21,7 @@ import { isSuccess } from "./service.ts";
 import type { Task } from "./task.ts";
 
 /** A pair. With `isRest`, the less likely points of a pair that is counted. */
-type Job = PairPlan & { readonly isRest?: boolean };
+type OpenPair = PairPlan & { readonly isRest?: boolean };
 
 /** A limit that is further away than this is not reached. */
 const repeatsMax = 10;
@@ -41,9 +41,9 @@ export class Search {
   private readonly followUps: FollowUps;
   /** The labels of the background work that has been a side. */
   private readonly searchedWork = new Set<string>();
-  /** Every job that has been planned is in `open` or `postponed`, or counted as tried, skipped or not judged. */
-  private readonly open = new Set<Job>();
-  private postponed: Job[] = [];
+  /** Every pair that has been planned is in `open` or `postponed`, or counted as tried, skipped or not judged. */
+  private readonly open = new Set<OpenPair>();
+  private postponed: OpenPair[] = [];
   private tried = 0;
   private skipped = 0;
   private readonly notJudged: string[] = [];
@@ -158,16 +158,16 @@ export class Search {
   /** Examines these pairs, and those that they lead to. @param mayRecord whether the script may run again for them. */
   private *complete(pairs: readonly PairPlan[], mayRecord: boolean): Task {
     for (const pair of pairs) this.enqueue(pair);
-    const reasons = new Map<Job, string>();
+    const reasons = new Map<OpenPair, string>();
     // A pair that a later attempt leads to has had no attempt yet.
     while (this.open.size > 0 && !this.isOver) {
-      for (const job of this.open) if (!this.isOver) yield* this.attempt(job, false, reasons);
+      for (const plan of this.open) if (!this.isOver) yield* this.attempt(plan, false, reasons);
       if (mayRecord && !this.isInMemory) {
         yield* this.retryWithNewRecordings(reasons);
         yield* this.retryWithRestarts(reasons);
       }
-      for (const [job, reason] of this.isOver ? [] : reasons)
-        if (this.open.has(job)) this.giveUp(job, reason);
+      for (const [plan, reason] of this.isOver ? [] : reasons)
+        if (this.open.has(plan)) this.giveUp(plan, reason);
     }
   }
 
@@ -228,73 +228,73 @@ export class Search {
     return performance.now() > this.deadline || this.ledger.findings.hasWanted;
   }
 
-  private enqueue(job: Job): void {
+  private enqueue(plan: OpenPair): void {
     const { only } = this.plan;
     const isWanted =
       only === undefined ||
-      [job.a, job.b].some((index) => routesIn(only).includes(`${this.script[index]?.route}`));
-    if (isWanted) this.open.add(job);
+      [plan.a, plan.b].some((index) => routesIn(only).includes(`${this.script[index]?.route}`));
+    if (isWanted) this.open.add(plan);
     else this.skipped += 1;
   }
 
   /** A new recording renews what has expired, and what the service keeps in memory, such as sessions. */
-  private *retryWithNewRecordings(reasons: Map<Job, string>): Task {
+  private *retryWithNewRecordings(reasons: Map<OpenPair, string>): Task {
     const hopeless = new Set<number>();
     // Each recording stops after the pair, in case the script logs out. It then serves the earlier pairs too.
-    for (const job of [...this.open].sort((x, y) => lastOf(y) - lastOf(x) || y.a - x.a)) {
-      if (this.isOver || hopeless.has(job.a) || hopeless.has(job.b)) continue;
-      if (this.recordings.current !== this.script && (yield* this.attempt(job, false, reasons))) continue;
-      if (!(yield* this.recordings.recordAgain(lastOf(job) + 1))) return;
-      if (!(yield* this.attempt(job, false, reasons)) && isPlainDouble(job)) hopeless.add(job.a);
+    for (const plan of [...this.open].sort((x, y) => lastOf(y) - lastOf(x) || y.a - x.a)) {
+      if (this.isOver || hopeless.has(plan.a) || hopeless.has(plan.b)) continue;
+      if (this.recordings.current !== this.script && (yield* this.attempt(plan, false, reasons))) continue;
+      if (!(yield* this.recordings.recordAgain(lastOf(plan) + 1))) return;
+      if (!(yield* this.attempt(plan, false, reasons)) && isPlainDouble(plan)) hopeless.add(plan.a);
     }
   }
 
-  private *retryWithRestarts(reasons: Map<Job, string>): Task {
+  private *retryWithRestarts(reasons: Map<OpenPair, string>): Task {
     if (this.open.size === 0 || this.isOver) return;
     yield* this.recordings.recordAll();
     const hopeless = new Map<number, string>();
-    for (const job of this.open) {
+    for (const plan of this.open) {
       if (this.isOver) return;
-      const known = hopeless.get(job.a) ?? hopeless.get(job.b);
-      if (known === undefined && (yield* this.attempt(job, true, reasons))) continue;
-      const reason = known ?? reasons.get(job) ?? "";
-      if (isPlainDouble(job)) hopeless.set(job.a, reason);
-      this.giveUp(job, reason);
+      const known = hopeless.get(plan.a) ?? hopeless.get(plan.b);
+      if (known === undefined && (yield* this.attempt(plan, true, reasons))) continue;
+      const reason = known ?? reasons.get(plan) ?? "";
+      if (isPlainDouble(plan)) hopeless.set(plan.a, reason);
+      this.giveUp(plan, reason);
     }
   }
 
-  /** @returns false if the job stays open. */
-  private *attempt(job: Job, restarts: boolean, reasons: Map<Job, string>): Task<boolean> {
-    const verdict = yield* this.examine(job, restarts);
-    if (verdict.type === "unrepeatable") reasons.set(job, verdict.reason);
+  /** @returns false if the pair stays open. */
+  private *attempt(plan: OpenPair, restarts: boolean, reasons: Map<OpenPair, string>): Task<boolean> {
+    const verdict = yield* this.examine(plan, restarts);
+    if (verdict.type === "unrepeatable") reasons.set(plan, verdict.reason);
     else {
-      this.open.delete(job);
-      if (!job.isRest) this[verdict.type] += 1;
+      this.open.delete(plan);
+      if (!plan.isRest) this[verdict.type] += 1;
     }
     this.onProgress();
     return verdict.type !== "unrepeatable";
   }
 
-  private giveUp(job: Job, reason: string): void {
+  private giveUp(plan: OpenPair, reason: string): void {
     const name = (index: number): string => `${this.script[index]?.route} (request ${index + 1})`;
-    const { a, b, as, work, isAtLimit, isCrash } = job;
+    const { a, b, as, work, isAtLimit, isCrash } = plan;
     const isWork = work?.role === "side" || work?.role === "twice";
     const user = as === undefined ? "" : `, once as the user of request ${as + 1}`;
     let partner =
       a === b && work?.role !== "side" ? `twice${isAtLimit ? ", at its limit" : user}` : `with ${name(b)}`;
     if (isCrash || work?.role === "own") partner = isCrash ? "with a crash" : "with its own job";
     this.notJudged.push(`${isWork ? "The work of " : ""}${name(a)} ${partner}: ${reason}`);
-    this.open.delete(job);
+    this.open.delete(plan);
   }
 
-  private *examine(job: Job, restarts: boolean): Task<Verdict> {
+  private *examine(plan: OpenPair, restarts: boolean): Task<Verdict> {
     const { context, ledger } = this;
     const { current: recording, caches, renewed } = this.recordings;
     const setting = { recording, caches, renewed, restarts, service: context.service };
-    let pair = lastOf(job) < recording.length ? pairOf(job, setting) : undefined;
+    let pair = lastOf(plan) < recording.length ? pairOf(plan, setting) : undefined;
     if (pair === undefined) return { type: "unrepeatable", reason: "the script cannot be run again" };
-    if (job.isCrash) return yield* new CrashExamination(context, pair, ledger).run();
-    if (job.isAtLimit) {
+    if (plan.isCrash) return yield* new CrashExamination(context, pair, ledger).run();
+    if (plan.isAtLimit) {
       const limit = yield* new Runner(context, pair).stateAtLimit(repeatsMax);
       if (limit === "unrepeatable")
         return { type: limit, reason: `${pair.recorded.A.route} got another answer when it was repeated` };
@@ -305,21 +305,21 @@ export class Search {
         origins: { ...pair.origins, A: `${pair.origins.A}, after ${limit.repeats} of the same` },
       };
     }
-    const examination = new Examination(context, pair, job.from === job.a ? "A" : "B", ledger);
-    const verdict = yield* examination.interleave(job.isRest ? "others" : "likeliest");
-    if (verdict.type === "unrepeatable" || job.isRest) return verdict;
-    if (examination.hasMorePoints) this.open.add({ ...job, isRest: true });
+    const examination = new Examination(context, pair, plan.from === plan.a ? "A" : "B", ledger);
+    const verdict = yield* examination.interleave(plan.isRest ? "others" : "likeliest");
+    if (verdict.type === "unrepeatable" || plan.isRest) return verdict;
+    if (examination.hasMorePoints) this.open.add({ ...plan, isRest: true });
     if (pair.work.A !== undefined) this.searchedWork.add(labelOf(pair, "A"));
-    for (const next of this.followUps.of(job, pair, examination)) this.enqueue(next);
+    for (const next of this.followUps.of(plan, pair, examination)) this.enqueue(next);
     return verdict;
   }
 }
 
-function isPlainDouble({ a, b, as, isAtLimit, work }: Job): boolean {
+function isPlainDouble({ a, b, as, isAtLimit, work }: OpenPair): boolean {
   return a === b && as === undefined && !isAtLimit && work === undefined;
 }
 
 /** The last request of the script that it uses. */
-function lastOf({ a, b, as = 0, work }: Job): number {
+function lastOf({ a, b, as = 0, work }: OpenPair): number {
   return Math.max(a, b, as, work?.of ?? 0);
 }

@@ -1,4 +1,4 @@
-/** The parts of which every run of a pair consists. `Runner` and `CrashRunner` put them in order. */
+/** The parts of which every run of a pair consists. `Runner` and `CrashExamination` put them in order. */
 import { type Micros, second } from "../../../core/base/units.ts";
 import { clientName } from "../run/timeline.ts";
 import type { DrainOptions } from "./background.ts";
@@ -8,7 +8,7 @@ import type { HttpRequest } from "./http-message.ts";
 import type { Outcome } from "./outcome.ts";
 import type { Pair } from "./pair.ts";
 import type { Trace } from "./points.ts";
-import { retriesIn } from "./queues.ts";
+import { countJobs } from "./queues.ts";
 import type { Recorded } from "./recorder.ts";
 import type { Answer } from "./service.ts";
 import { type BySide, hasFailed, quietMin, type Side } from "./steps.ts";
@@ -143,7 +143,10 @@ export class Stage {
     yield* background.finish(answers.A, answers.B);
     yield* this.drain(owners, { isLastFirst });
     const firstPoll = log.work.findIndex(({ isPoll }) => isPoll);
-    if (firstPoll >= 0 && (log.work.slice(firstPoll).some(hasFailed) || retriesIn(yield* this.changes()) > 0))
+    if (
+      firstPoll >= 0 &&
+      (log.work.slice(firstPoll).some(hasFailed) || countJobs(yield* this.changes(), "retrying") > 0)
+    )
       yield* this.drain(owners, { wait: retryWithin });
     log.onStep = undefined;
     log.attribute(undefined);
