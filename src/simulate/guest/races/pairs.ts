@@ -86,7 +86,9 @@ export class PairPlanner {
       }),
     );
     this.writers = recording.filter(
-      (one) => one.status > 0 && (this.own(one).writes.length > 0 || one.request.method !== "GET"),
+      (one) =>
+        one.status > 0 &&
+        (this.own(one).writes.length > 0 || (one.request.method !== "GET" && !one.isUnobserved)),
     );
   }
 

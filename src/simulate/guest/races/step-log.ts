@@ -21,6 +21,8 @@ export class StepLog {
   readonly queues: Queues = new Queues();
   /** One step of each shape that has ever written, other than a worker's routine. */
   readonly writers: Map<string, Step> = new Map();
+  /** The shapes of the polls that have ever found something. */
+  readonly productive: Set<string> = new Set();
   /** The events of the polls that have found nothing, and of the idle service. */
   readonly idleEvents: WeakSet<object> = new WeakSet();
   onStep: ((step: Step) => void) | undefined;
@@ -178,6 +180,7 @@ export class StepLog {
     if (begin !== undefined) begin.by = step.by;
     this.worked.push(step);
     this.idleEvents.delete(step.event);
+    if (step.isPoll) this.productive.add(step.shape);
   }
 
   private examinePolls(): void {

@@ -80,6 +80,7 @@ export class Workers {
     const routine = this.routines.get(shape);
     if (!routine?.hosts.has(host)) return isBlocking === true;
     if (routine.isShared && this.requests.size > 0) return false;
+    if (routine.step.isOfQueue) return true;
     const elapsed = this.time.now - routine.sentAt;
     return routine.period <= promptPeriodMax || elapsed < roundMax || elapsed > routine.period / 2;
   }
