@@ -67,8 +67,8 @@ export function simProgram(): Command {
 Exit codes: 0 passed, 1 safety violation, 2 usage error, 3 liveness violation,
 4 not deterministic, 5 crash, 6 the runs tested too little, 74 output failed,
 130 interrupted, 143 terminated.
-Your own scenario: --scenario FILE.js, see docs/simulate/scenarios.md. The file may
-also export the options of simulate(), to run ordinary Node.js services.`,
+Your own scenario: --scenario FILE.js, see docs/simulate/scenarios.md. The file
+may also export the options of simulate(), to run ordinary Node.js services.`,
     );
 }
 
