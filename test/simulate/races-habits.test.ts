@@ -17,7 +17,7 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
       hosts: {
         app: "races/habits.js",
         db: postgres({ schema }),
-        ...(/schedule|retry/.test(habit) && { cache: redis() }),
+        ...(/schedule|retry|sharing/.test(habit) && { cache: redis() }),
       },
       env: { DATABASE_URL: "postgres://app@db/app", HABIT: habit },
       ...posting("/order", "/cancel"),
@@ -57,6 +57,12 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
   it("restores the data although a heartbeat commits meanwhile", async () => {
     const { report, error, trials } = await run("heartbeat");
     expect([report, error, trials > 0]).to.deep.equal([undefined, undefined, true]);
+  });
+
+  it("runs a job that is added on the connection of a poll which it holds", async () => {
+    const { report, findings, work, masked } = await run("sharing");
+    expect([report, findings, masked]).to.deep.equal([undefined, [], []]);
+    expect(work).to.include("POST /order (job)");
   });
 
   it("waits for a job that has failed on a conflict to be repeated", async () => {

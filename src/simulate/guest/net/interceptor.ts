@@ -33,6 +33,8 @@ export interface Interceptor {
    * If the connection ends first, it is never executed.
    */
   holdsStatement(statement: ReceivedStatement, release: () => void): boolean;
+  /** A Redis command has arrived on a connection whose first command is held. */
+  waitsBehindHeld(statement: ReceivedStatement): void;
   /** PostgreSQL is about to commit for this connection of the statement log. */
   holdsCommit(connection: string, release: () => void): boolean;
 }

@@ -79,6 +79,18 @@ export class Background {
     return isHeld;
   }
 
+  /** A service may add jobs on the connection on which its worker polls. A held poll must not delay that. */
+  makeWayFor(call: Call): void {
+    if (this.log.workers.isRoutine(call)) return;
+    const releasePolls = (): void => {
+      const poll = this.held.find((one) => one.isPoll && one.call.connection === call.connection);
+      if (poll === undefined) return;
+      this.release(poll);
+      releasePolls();
+    };
+    this.time.after(0, releasePolls);
+  }
+
   /** From now on, no task starts until it is drained. */
   hold(): void {
     this.isHolding = true;

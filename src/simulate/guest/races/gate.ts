@@ -6,7 +6,7 @@ import type { Background } from "./background.ts";
 import type { StepLog } from "./step-log.ts";
 import type { Call } from "./steps.ts";
 
-export interface Rules extends Partial<Omit<Interceptor, "holdsStatement">> {
+export interface Rules extends Partial<Omit<Interceptor, "holdsStatement" | "waitsBehindHeld">> {
   /** The service is about to execute a statement, or to send an HTTP request. */
   holdsCall?(call: Call, release: () => void): boolean;
 }
@@ -29,6 +29,9 @@ export class Gate implements Interceptor {
 
   readonly holdsStatement: Interceptor["holdsStatement"] = (statement, release) =>
     statement.host !== clientName && this.holdsCall(statement, release);
+
+  readonly waitsBehindHeld: Interceptor["waitsBehindHeld"] = (statement) =>
+    this.search?.background.makeWayFor(this.search.log.describe(statement));
 
   readonly holdsWrite: Interceptor["holdsWrite"] = (end, bytes, release) => {
     if (end.peer === clientName) this.search?.log.workers.requests.delete(end);

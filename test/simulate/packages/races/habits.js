@@ -2,6 +2,7 @@
 import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
+import { Redis } from "ioredis";
 import pg from "pg";
 
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
@@ -65,6 +66,18 @@ const habits = {
       order: () => one("select n from totals").then(() => one("update totals set n = n + 1")),
       cancel,
     };
+  },
+  // Correct: the request adds a job after its response, on the connection on which the worker polls.
+  sharing() {
+    const redis = new Redis(connection);
+    setInterval(async () => (await redis.rpop("jobs")) && one("update totals set n = n + 1"), 200);
+    async function order() {
+      await one("update orders set status = 'viewed'");
+      await sleep(300);
+      await one("update totals set version = 1");
+      void redis.lpush("jobs", "count");
+    }
+    return { order, cancel };
   },
   // Correct: a schedule changes another column of the same row.
   async schedule() {

@@ -2,6 +2,7 @@
 import type * as Net from "node:net";
 import type * as Tls from "node:tls";
 import type { Guest } from "../../guest.ts";
+import type { ReceivedStatement } from "../../net/interceptor.ts";
 import { formatValue, StatementLog } from "../statement-log.ts";
 import type { Command, Core, Result } from "./library-types.ts";
 import { commandText, errorText, plainReply } from "./replies.ts";
@@ -76,11 +77,16 @@ export class Listener {
       close: () => this.#output.push(() => socket.end()),
     });
     const { host, to, connection } = log;
+    const { interceptor } = this.#guest.host;
+    const received = (frame: Command): ReceivedStatement => ({
+      host,
+      to,
+      connection,
+      text: commandText(frame),
+      values: frame.args,
+    });
     const holds = (frame: Command, release: () => void): boolean =>
-      this.#guest.host.interceptor?.holdsStatement(
-        { host, to, connection, text: commandText(frame), values: frame.args },
-        () => this.#guest.turn(release),
-      ) === true;
+      interceptor?.holdsStatement(received(frame), () => this.#guest.turn(release)) === true;
     const submit = (frame: Command): void => {
       const text = commandText(frame);
       const entry = greeting.test(text) ? undefined : log.begin(text, [], frame.args);
@@ -114,7 +120,9 @@ export class Listener {
     socket.on("data", (bytes: Buffer) => {
       const { frames, error } = decoder.push(bytes);
       this.#beforeCommands();
-      for (const frame of frames) if (waiting.push(frame) === 1) submitWaiting();
+      for (const frame of frames)
+        if (waiting.push(frame) === 1) submitWaiting();
+        else interceptor?.waitsBehindHeld(received(frame));
       if (error !== undefined) {
         send(core.RedisResult.error(error.message, "ERR"));
         server.disconnect(client);
