@@ -17,7 +17,7 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
       hosts: {
         app: "races/habits.js",
         db: postgres({ schema }),
-        ...(/schedule|retry|sharing/.test(habit) && { cache: redis() }),
+        ...(/schedule|retry|sharing|pipeline/.test(habit) && { cache: redis() }),
       },
       env: { DATABASE_URL: "postgres://app@db/app", HABIT: habit },
       ...posting("/order", "/cancel"),
@@ -44,6 +44,12 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
         summary.report,
       ).to.deep.equal([name]);
     });
+
+  it("holds a pop that has waited behind another, so that a slow request can come before the job", async () => {
+    const { findings, report } = await run("pipeline");
+    const statuses = findings[0]?.expected.map(({ statuses }) => statuses[1]);
+    expect(statuses, report).to.deep.equal([409, 200]);
+  });
 
   it("names the table of work that begins long after its response", async () => {
     expect((await run("stray")).unsearched).to.deep.equal(["some late writes to totals"]);

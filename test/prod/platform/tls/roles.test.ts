@@ -23,7 +23,9 @@ const holders = {
 const tlsOf = (holder?: Holder, clientAuth = true) => ({ material: authority.material(holder), clientAuth });
 
 const sends =
-  "sendMessage sendMessageV2 sendBatch sendReply sendReplyV2 endTransaction pollTransactionChecks".split(" ");
+  "sendMessage sendMessageV2 sendBatch sendKeyedBatch sendReply sendReplyV2 endTransaction pollTransactionChecks".split(
+    " ",
+  );
 const administration = [
   ..."createTopic deleteTopicInBroker deleteTopicInNameService".split(" "),
   ..."createTopics cleanExpiredQueues cleanUnusedTopics deleteExpiredLog".split(" "),

@@ -79,6 +79,19 @@ const habits = {
     }
     return { order, cancel };
   },
+  // Several blocking pops wait on one connection, each for a short time.
+  pipeline() {
+    const [redis, blocking] = [new Redis(connection), new Redis(connection)];
+    async function pop() {
+      for (;;) if (await blocking.brpop("jobs", 0.1)) await ship();
+    }
+    for (let i = 0; i < 3; i++) void pop();
+    async function slowCancel() {
+      await sleep(500);
+      return cancel();
+    }
+    return { order: async () => void (await redis.lpush("jobs", "ship")), cancel: slowCancel };
+  },
   // Correct: a schedule changes another column of the same row.
   async schedule() {
     await new Queue("interest", { connection }).upsertJobScheduler("tick", { every: 5_000 });

@@ -94,20 +94,29 @@ export class Listener {
         if (refused !== undefined)
           this.#output.push(() => this.#guest.refuse(`the Redis command ${refused}`));
         send(result);
+        if (state === "blocked") this.#guest.later(0, () => proceed([]));
+        else state = "idle";
         if (entry === undefined) return;
         if (result.value.kind === "error") log.failed(entry, errorText(result.value));
         else log.succeeded(entry, formatValue(plainReply(result.value)));
       };
+      state = "running";
       server.submit(client, { ...frame, done, isHeld: this.#wakeUpHold((release) => holds(frame, release)) });
+      if (state === "running") state = interceptor === undefined ? "idle" : "blocked";
     };
-    /** Not empty only while the interceptor holds the first one. */
+    /** An interceptor is asked about a command only when it is about to run, which is after one that has blocked. */
+    let state: "idle" | "running" | "blocked" = "idle";
+    /** Not empty only while the interceptor holds the first one, or the state is `blocked`. */
     const waiting: Command[] = [];
     const submitWaiting = (): void => {
-      while (waiting[0] !== undefined && !holds(waiting[0], release)) submit(waiting.shift() as Command);
+      while (state === "idle" && waiting[0] !== undefined && !holds(waiting[0], release))
+        submit(waiting.shift() as Command);
     };
-    const release = (): void => {
+    const release = (): void => proceed(waiting.splice(0, 1));
+    const proceed = (released: readonly Command[]): void => {
       this.#beforeCommands();
-      for (const frame of waiting.splice(0, 1)) submit(frame);
+      state = "idle";
+      for (const frame of released) submit(frame);
       submitWaiting();
       this.#flush();
     };
