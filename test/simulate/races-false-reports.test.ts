@@ -61,7 +61,7 @@ create table visits as select now() as expires;`;
 
   it("restarts the service for a pair even if the script cannot run a second time", async () => {
     const { pairs, report } = await search({ ...service, ...posting("/install", "/limited") });
-    expect(pairs, report).to.deep.include({ tried: 1, notJudged: [] });
+    expect(pairs, report).to.deep.include({ tried: 2, notJudged: [] });
   });
 
   it("does not pair requests that only extend their session", async () => {

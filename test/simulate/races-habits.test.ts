@@ -27,6 +27,10 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
   const findings = {
     delay: ["a delayed job of the service's own queue", "POST /order (later job): orders"],
     pause: ["a job that pauses for seconds", "POST /order (job): orders"],
+    webhook: [
+      "work after a response that the second request would skip",
+      "POST /order (after the response): orders",
+    ],
     gauge: [
       "a lost update whose read a gauge sends too, of a counter as long as a time",
       "POST /order: totals",

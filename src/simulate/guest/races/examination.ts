@@ -118,6 +118,10 @@ export class Examination {
     const isLasting = (step: Step): boolean =>
       (step.unknown === "writes" || step.writes.some((table) => !this.pair.renewed.includes(table))) &&
       !hasFailed(step);
+    // Its work may follow that of the other side in every serial run, and find nothing left to do.
+    const later = Object.values(this.pair.recorded[side].work).flatMap(({ steps }) => steps);
+    if (later.some(isLasting) && this.serial.some(({ answers }) => isSuccess(answers[side].status)))
+      return true;
     return this.serial.some(({ steps, answers }) =>
       steps.some(
         (step) =>

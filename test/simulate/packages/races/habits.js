@@ -92,6 +92,15 @@ const habits = {
     }
     return { order: async () => void (await redis.lpush("jobs", "ship")), cancel: slowCancel };
   },
+  // A webhook answers first, and then handles an event unless it has seen it.
+  webhook() {
+    async function handle() {
+      if (!(await isPaid())) return;
+      await one("update totals set n = n + 1");
+      await one("update orders set status = 'credited'");
+    }
+    return { order: () => void setImmediate(handle), cancel: () => 200 };
+  },
   // Correct: a schedule changes another column of the same row.
   async schedule() {
     await new Queue("interest", { connection }).upsertJobScheduler("tick", { every: 5_000 });
