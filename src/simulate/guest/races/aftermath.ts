@@ -61,8 +61,10 @@ export function* recordAftermath(context: Context, base: State, respondedAt: Mic
     log.queues.jobsIn(changedRows(base, state)).some((job) => job.state === "running");
   while (run.now < respondedAt + runningJobWithin && isRunning(yield* data.capture()))
     tasks += yield* background.drain({ quiet: recordingQuiet, owners: ["A"] });
+  const jobsBeganAt = background.wokenAt > respondedAt ? background.wokenAt : Number.POSITIVE_INFINITY;
   const firstPoll = later().findIndex(
-    ({ isPoll }, i, steps) => isPoll || (steps[i]?.control === "begin" && steps[i + 1]?.isPoll),
+    ({ isPoll, control, event }, i, steps) =>
+      isPoll || (control === "begin" && steps[i + 1]?.isPoll) || event.at >= jobsBeganAt,
   );
   const continuation = later().slice(0, firstPoll < 0 ? undefined : firstPoll);
   const job = later().slice(continuation.length);

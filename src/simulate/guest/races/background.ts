@@ -48,6 +48,8 @@ const batchHeldMax = 6;
 export class Background {
   /** While it is set, every step but a poll begins a task of that side. */
   afterResponseOf: { readonly side: Side | undefined } | undefined;
+  /** When a drain last woke a worker that had begun to wait before the log did, and so has no poll in it. */
+  wokenAt: Micros = Number.POSITIVE_INFINITY;
   private readonly time: Time;
   private readonly log: StepLog;
   /** In the order of their arrival. Empty unless `isHolding`. */
@@ -220,8 +222,13 @@ export class Background {
       const poll = next();
       if (poll === undefined) yield* until(time, deadline - time.now, () => isOver() || next() !== undefined);
       else {
+        const releasedAt = time.now;
         this.release(poll);
         yield* sleep(time, roundTrip);
+        const isLogged = log.steps.some(
+          ({ connection, event }) => connection === poll.call.connection && event.at <= releasedAt,
+        );
+        if (poll.call.isBlocking && !isLogged) this.wokenAt = releasedAt;
       }
       if (isOver()) return true;
     }

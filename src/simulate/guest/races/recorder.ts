@@ -147,13 +147,15 @@ export class Recorder {
     const target = { host: end.peer, port: end.dialledPort ?? 0, isTls: this.secure.has(end) };
     const request = { ...target, method, path, headers: sent.headers, body: sent.body };
     if (!sent.isComplete) secrets.learn(request);
+    const route = routeOf(request, this.generatedIds);
+    // The rows of an altered table must not be captured with its former columns.
+    const newTables = yield* this.watchNewTables(route, earlier);
     const aftermath = yield* recordAftermath(this.context, base, writtenAt > sentAt ? writtenAt : run.now);
     const { steps } = aftermath;
     secrets.learn(response);
-    const route = routeOf(request, this.generatedIds);
     const body = response.body.toString();
     this.generatedIds.learn(`${path} ${request.body.toString()}`, body);
-    const newTables = yield* this.watchNewTables(route, earlier);
+    newTables.push(...(yield* this.watchNewTables(route, earlier)));
     const changes = yield* data.changesSince(base, sentAt, log.queues);
     const settled = yield* data.capture();
     const all = changedRows(base, settled);

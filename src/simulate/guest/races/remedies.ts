@@ -15,8 +15,16 @@ export function remedyOf(witness: Witness, callees: readonly string[]): string {
     callees.some((host) => table === host || table === `${host} state`),
   );
   if (missing !== undefined) return remedyOfCrash(witness, missing, hasCalls);
-  if (pair.work.B !== undefined)
-    return pair.work.A === undefined
+  const polls = steps.filter(({ isPoll, by, isOfQueue }) => isPoll && by !== undefined && !isOfQueue);
+  const isTakenTwice = polls.some(
+    (poll) =>
+      !hasChanged(poll) &&
+      polls.some(
+        (other) => other.by !== poll.by && other.host !== poll.host && resultOf(other) === resultOf(poll),
+      ),
+  );
+  if (pair.work.B !== undefined || isTakenTwice)
+    return pair.work.A === undefined && !isTakenTwice
       ? "The job can start before the request has committed its writes. Add the job after the commit, or in the same transaction."
       : "Two workers take the same job. Claim it with one statement, such as UPDATE … WHERE id = (SELECT … FOR UPDATE SKIP LOCKED).";
   if (isOfMemory && stale === undefined)

@@ -50,11 +50,10 @@ export class TrialPlan {
   get hasRivalWork(): boolean {
     if (this.pair.work.A === undefined || this.pair.work.B !== undefined) return false;
     const [run] = this.serial as [SerialRun];
-    const { job, continuation } = this.pair.recorded.B.work;
     const seen = run.steps.filter((step) => step.by === "B" && !run.traces.B.steps.includes(step));
     const tasksOf = (steps: readonly Step[]): Step[] =>
       this.relevant(steps.filter((step) => this.isBusiness(step) && !step.isPoll));
-    const theirs = tasksOf(job === undefined && continuation === undefined ? [] : seen);
+    const theirs = tasksOf(this.recordedWork.length === 0 ? [] : [...seen, ...this.recordedWork]);
     return tasksOf(run.traces.A.steps).some((step) => theirs.some((other) => conflicts(step, other)));
   }
 
@@ -70,6 +69,12 @@ export class TrialPlan {
         return [{ side: "A", after: nameOf(poll, steps), holds: "next", next: nameOf(next, steps) }];
       })
       .slice(0, boundariesMax);
+  }
+
+  /** That of the request B. It follows A in every serial run, where it may find nothing left to do. */
+  private get recordedWork(): Step[] {
+    const { job, continuation } = this.pair.recorded.B.work;
+    return [...(continuation?.steps ?? []), ...(job?.steps ?? [])];
   }
 
   private stepsOf(side: Side, { steps }: Trace): Step[] {
@@ -95,7 +100,10 @@ export class TrialPlan {
       // A request meets its own job through the queue.
       if (work.A === undefined) return traces[other];
       const trace = traces[work.B === undefined ? other : "A"];
-      const all = work[other] === undefined ? steps.filter(({ by }) => by === other) : trace.steps;
+      const all =
+        work[other] === undefined
+          ? [...steps.filter(({ by }) => by === other), ...this.recordedWork]
+          : trace.steps;
       return { ...trace, steps: all.filter(this.isBusiness) };
     });
   }
