@@ -20,11 +20,16 @@ interface Delay {
 }
 
 const delayMsMax = 3_600_000;
+const alikeMax = 2;
 
 /** Sets `work.slow` of the requests that have any. */
 export function* findSlowWork(context: Context, recording: readonly Recorded[]): Task {
   const shapes = new Set<string>();
-  for (const recorded of recording)
+  // Each attempt waits for a whole period, and a long script repeats itself.
+  const signatureOf = ({ route, steps }: Recorded): string =>
+    [route, ...steps.map(({ shape }) => shape)].join("\n");
+  const firsts = [...Map.groupBy(recording, signatureOf).values()].flatMap((same) => same.slice(0, alikeMax));
+  for (const recorded of firsts.sort((a, b) => a.index - b.index))
     if (slowPollsAfter(context, recorded).length > 0) yield* findWork(context, recorded, "slow", shapes);
 }
 
