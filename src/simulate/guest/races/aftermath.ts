@@ -63,8 +63,7 @@ export function* recordAftermath(context: Context, base: State, respondedAt: Mic
     tasks += yield* background.drain({ quiet: recordingQuiet, owners: ["A"] });
   const jobsBeganAt = background.wokenAt > respondedAt ? background.wokenAt : Number.POSITIVE_INFINITY;
   const firstPoll = later().findIndex(
-    ({ isPoll, control, event }, i, steps) =>
-      isPoll || (control === "begin" && steps[i + 1]?.isPoll) || event.at >= jobsBeganAt,
+    (step, i, steps) => beginsPoll(step, steps[i + 1]) || step.event.at >= jobsBeganAt,
   );
   const continuation = later().slice(0, firstPoll < 0 ? undefined : firstPoll);
   const job = later().slice(continuation.length);
@@ -77,14 +76,25 @@ export function* recordAftermath(context: Context, base: State, respondedAt: Mic
   return { steps: lingers ? [...head, ...continuation] : head, lingers, work, quiet };
 }
 
+export function workStepsOf({ work }: Aftermath): Step[] {
+  return Object.values(work).flatMap(({ steps }) => steps);
+}
+
+/** Those of the request itself, and then those of its work. */
+export function allStepsOf(aftermath: Aftermath): Step[] {
+  return [...aftermath.steps, ...workStepsOf(aftermath)];
+}
+
+/** Whether a step is a poll, or the BEGIN before one. */
+function beginsPoll({ isPoll, control }: Step, next: Step | undefined): boolean {
+  return isPoll || (control === "begin" && next?.isPoll === true);
+}
+
 /** Longer than any pause within the tasks to which these steps belong. */
 export function quietAfter(from: Micros, steps: readonly Step[]): Micros {
-  const pauses = steps.map(({ event, isPoll }, i) => {
-    const previous = steps[i - 1]?.event;
-    return isPoll || (steps[i]?.control === "begin" && steps[i + 1]?.isPoll)
-      ? 0
-      : event.at - (previous?.end?.at ?? from);
-  });
+  const pauses = steps.map((step, i) =>
+    beginsPoll(step, steps[i + 1]) ? 0 : step.event.at - (steps[i - 1]?.event.end?.at ?? from),
+  );
   return quietMin + 1.5 * pauses.reduce((a, b) => Math.max(a, b), 0);
 }
 

@@ -193,19 +193,16 @@ export class Background {
       (log.workers.isSlow(poll)
         ? earlier.some(({ shape }) => shape === poll.shape)
         : poll.isBlocking === true || mayFind(poll, causes));
+    const polls = log.workers.pollsAfter(causes);
     // A queue has several routines. Once it is known which of them take jobs, waiting for the others only costs time.
-    const knowsQueue = log.workers
-      .pollsAfter(causes)
-      .some(({ step }) => step.isOfQueue && log.productive.has(step.shape));
+    const knowsQueue = polls.some(({ step }) => step.isOfQueue && log.productive.has(step.shape));
     const isUpkeep = ({ shape, isOfQueue, kind }: Step): boolean =>
       isOfQueue &&
       kind === "postgres" &&
       !log.workers.isRecording &&
       knowsQueue &&
       !log.productive.has(shape);
-    const periods = log.workers
-      .pollsAfter(causes)
-      .flatMap(({ step, period }) => (isAwaited(step) && !isUpkeep(step) ? period : []));
+    const periods = polls.flatMap(({ step, period }) => (isAwaited(step) && !isUpkeep(step) ? period : []));
     const deadline =
       time.now +
       Math.max(wait, 0, ...periods) +

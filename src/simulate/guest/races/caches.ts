@@ -2,6 +2,7 @@
  * A cache may hold any entries, as long as it serves no stale one. So its keys are not compared. The requests that
  * fill it are sent again after each run instead, and their responses are compared.
  */
+import { allStepsOf } from "./aftermath.ts";
 import type { Context } from "./context.ts";
 import type { Recorded } from "./recorder.ts";
 import { hasFoundNothing, isExtension, quietMin, type Step } from "./steps.ts";
@@ -30,10 +31,7 @@ export class Caches {
 
   /** The requests that reveal what these two have left in a cache. */
   probesFor(a: Recorded, b: Recorded): Recorded[] {
-    const written = [a, b]
-      .flatMap(({ steps, work }) => [steps, ...Object.values(work).map((one) => one.steps)])
-      .flat()
-      .flatMap(({ writes }) => writes);
+    const written = [a, b].flatMap(allStepsOf).flatMap(({ writes }) => writes);
     const distance = ({ index }: Recorded): number =>
       Math.min(Math.abs(index - a.index), Math.abs(index - b.index));
     const readers = this.readers

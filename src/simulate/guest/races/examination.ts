@@ -1,5 +1,6 @@
 /** Everything that is run for one pair: the serial orders, the trials, and the confirmation of what they show. */
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { workStepsOf } from "./aftermath.ts";
 import { rebalanced } from "./attribution.ts";
 import { filledBy } from "./caches.ts";
 import { staleReadOf } from "./cause.ts";
@@ -119,7 +120,7 @@ export class Examination {
       (step.unknown === "writes" || step.writes.some((table) => !this.pair.renewed.includes(table))) &&
       !hasFailed(step);
     // Its work may follow that of the other side in every serial run, and find nothing left to do.
-    const later = Object.values(this.pair.recorded[side].work).flatMap(({ steps }) => steps);
+    const later = workStepsOf(this.pair.recorded[side]);
     if (later.some(isLasting) && this.serial.some(({ answers }) => isSuccess(answers[side].status)))
       return true;
     return this.serial.some(({ steps, answers }) =>

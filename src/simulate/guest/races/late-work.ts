@@ -1,6 +1,6 @@
 /** Finds the work for which the script did not wait: that of workers which poll seldom, and delayed jobs. */
 import { millisecond, second } from "../../../core/base/units.ts";
-import { quietAfter, recordingQuiet } from "./aftermath.ts";
+import { allStepsOf, quietAfter, recordingQuiet } from "./aftermath.ts";
 import type { Context } from "./context.ts";
 import { changedRows } from "./data.ts";
 import { cellsOf } from "./effects.ts";
@@ -60,7 +60,7 @@ export function* findDelayedWork(context: Context, recording: readonly Recorded[
 export function noteUnreachableWork(context: Context, recording: readonly Recorded[], gaps: Gaps): void {
   for (const recorded of recording) {
     const { route, waitingJobs, changes } = recorded;
-    const hasWorker = context.log.workers.pollsAfter(stepsOf(recorded)).length > 0;
+    const hasWorker = context.log.workers.pollsAfter(allStepsOf(recorded)).length > 0;
     for (const { queue, dueAt } of waitingJobs)
       if (!(dueAt > changes.endedAt && hasWorker) && slowPollsAfter(context, recorded).length === 0)
         noteUntaken(queue, recorded, gaps);
@@ -80,19 +80,15 @@ function noteUntaken(queue: string, { route }: Recorded, gaps: Gaps): void {
   );
 }
 
-function stepsOf({ steps, work }: Recorded): Step[] {
-  return [steps, ...Object.values(work).map((one) => one.steps)].flat();
-}
-
 function slowPollsAfter({ log }: Context, recorded: Recorded): Step[] {
-  const polls = log.workers.pollsAfter(stepsOf(recorded)).map(({ step }) => step);
+  const polls = log.workers.pollsAfter(allStepsOf(recorded)).map(({ step }) => step);
   return polls.filter((poll) => log.workers.isSlow(poll) && log.isBusiness(poll));
 }
 
 /** Outside the known queues, a delay is a future time in a new row, in a column that a worker's poll names. */
 function delaysOf({ log }: Context, recorded: Recorded): Delay[] {
   const { waitingJobs, changes } = recorded;
-  const polls = log.workers.pollsAfter(stepsOf(recorded)).map(({ step }) => step);
+  const polls = log.workers.pollsAfter(allStepsOf(recorded)).map(({ step }) => step);
   const isPolled = (table: string, column: string): boolean =>
     polls.some(
       (poll) =>
@@ -127,7 +123,7 @@ function* findWork(
   background.hold();
   yield* data.restore(recorded.settled);
   log.clear();
-  const earlier = [...stepsOf(recorded), ...slowPollsAfter(context, recorded)];
+  const earlier = [...allStepsOf(recorded), ...slowPollsAfter(context, recorded)];
   const tasks = yield* background.drain({
     quiet: recordingQuiet,
     owners: ["A"],

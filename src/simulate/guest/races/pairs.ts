@@ -1,5 +1,5 @@
 /** Chooses the pairs to try, the most promising first. */
-import type { Work } from "./aftermath.ts";
+import { allStepsOf, type Work, workStepsOf } from "./aftermath.ts";
 import type { Headers } from "./http-message.ts";
 import type { Recorded } from "./recorder.ts";
 import { renewedTables } from "./renewals.ts";
@@ -80,7 +80,7 @@ export class PairPlanner {
     this.tables = [...new Set(recording.flatMap(({ changed }) => [...changed]))];
     this.accesses = new Map(
       recording.map((one) => {
-        const later = Object.values(one.work).flatMap(({ steps }) => steps.flatMap(({ writes }) => writes));
+        const later = workStepsOf(one).flatMap(({ writes }) => writes);
         const unexplained = [...one.changed].filter((table) => !later.includes(table));
         return [one, this.accessOf(one, one.steps, unexplained)];
       }),
@@ -133,10 +133,7 @@ export class PairPlanner {
       // A request that only starts work has no writes of its own.
       const partners = this.recording
         .filter((other) => this.writers.includes(other) || Object.keys(other.work).length > 0)
-        .map((other) => {
-          const all = [other.steps, ...Object.values(other.work).map((work) => work.steps)].flat();
-          return { other, score: this.score(access, this.accessOf(other, all, [])) };
-        })
+        .map((other) => ({ other, score: this.score(access, this.accessOf(other, allStepsOf(other), [])) }))
         .filter(({ other, score }) => score > 0 && other.status > 0 && this.isNew(kind, one, other))
         .sort(
           (x, y) =>

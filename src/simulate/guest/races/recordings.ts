@@ -1,5 +1,6 @@
 /** The recordings of the script. A new one renews what has expired, and what the service keeps in memory. */
 import { type Micros, second } from "../../../core/base/units.ts";
+import { allStepsOf } from "./aftermath.ts";
 import { Caches, findCaches } from "./caches.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type State, tablesOf } from "./data.ts";
@@ -52,7 +53,7 @@ export class Recordings {
     this.cacheTables = yield* findCaches(this.context, recording);
     yield* findSlowWork(this.context, recording);
     this.use(recording);
-    const steps = recording.flatMap((one) => [one, ...Object.values(one.work)].flatMap(({ steps }) => steps));
+    const steps = recording.flatMap(allStepsOf);
     const isUnexplained = ({ shape }: Step): boolean => steps.every((step) => step.shape !== shape);
     this.strayTables = [...new Set(stray.filter(isUnexplained).flatMap(({ writes }) => writes))];
     const written = new Set(steps.flatMap(({ writes }) => writes));
