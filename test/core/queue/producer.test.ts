@@ -59,7 +59,7 @@ describe("a queue producer", () => {
     expect(results).to.have.members(["a1", "a2", "b1", "b2", "c1"]);
   });
 
-  it("sends each key by itself to brokers that do not know keyed batches, and tries those again later", () => {
+  it("sends each key separately to brokers that do not know keyed batches, and tries those again later", () => {
     const { clock, results, send, answer } = startProducer();
     send("a1", "b1", "a2");
     send("a3");

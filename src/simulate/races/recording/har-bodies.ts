@@ -56,7 +56,7 @@ export function replyText(content: Fields, exporter: Exporter): string | undefin
   return encoding === "base64" ? Buffer.from(text, "base64").toString() : text;
 }
 
-/** `take%20off` may have been typed or sent. The length of the body tells which, or else the exporter's name. */
+/** `take%20off` may have been typed or sent. The length of the body shows which, or else the exporter's name. */
 function formOf(params: readonly Fields[], headers: Headers, exporter: Exporter): string {
   const pairs = params.map(({ name, value }): [string, string] => [textOf(name), textOf(value)]);
   const asSent = pairs.map((pair) => pair.join("=")).join("&");
