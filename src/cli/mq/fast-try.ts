@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
+import { RemotingClient } from "../../prod/clients/queues/remoting-client.ts";
 import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
 import { root } from "../../prod/platform/process/invocation.ts";
 import { loadBrokerSettings } from "../../prod/servers/broker/broker-config.ts";
@@ -8,9 +9,13 @@ import { type DaemonSetup, runDaemonAction } from "../command/daemon.ts";
 import { confFile, home } from "../command/home.ts";
 import { showUsage } from "../command/show-usage.ts";
 import { type Command, dispatch } from "../command/table.ts";
+import { Admin } from "./admin-client.ts";
+import { awaitBrokers, type ExpectedBroker } from "./await-brokers.ts";
 
 const files = ["n0", "n1", "n2"].map((id) => confFile(`dledger/broker-${id}.conf`));
 const portVariable = "MQ_PORT";
+const nameServerPort = 9_876;
+const electionSecondsMax = 45;
 
 /** `fast-try.sh start|stop`. @returns the exit code. */
 export function fastTryCommand(args: readonly string[]): Promise<number> {
@@ -34,9 +39,9 @@ async function runAll(action: "start" | "stop"): Promise<number> {
     process.stderr.write(`${missing} does not exist\n`);
     return exitCodes.failed;
   }
-  let brokers: readonly { readonly file: string; readonly port: number }[];
+  let brokers: readonly (ExpectedBroker & { readonly file: string })[];
   try {
-    brokers = files.map((file) => ({ file, port: loadBrokerSettings(file).port }));
+    brokers = files.map((file) => ({ ...loadBrokerSettings(file), file }));
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
     process.stderr.write(`${error.message}\n`);
@@ -60,12 +65,31 @@ async function runAll(action: "start" | "stop"): Promise<number> {
     return runDaemonAction(action, name, args, setup);
   };
   const otherServices = [
-    { name: "mqnamesrv", port: 9_876 },
+    { name: "mqnamesrv", port: nameServerPort },
     { name: "mqproxy", port: 8_081 },
   ];
   const codes = await Promise.all([
     ...brokers.map(({ file, port }) => run("mqbroker", port, action === "start" ? ["-c", file] : [])),
     ...otherServices.map(({ name, port }) => run(name, port, [])),
   ]);
-  return codes.find((code) => code !== exitCodes.ok) ?? exitCodes.ok;
+  const failure = codes.find((code) => code !== exitCodes.ok);
+  return failure ?? (action === "start" ? await awaitLeader(brokers) : exitCodes.ok);
+}
+
+/** @returns the exit code. */
+async function awaitLeader(brokers: readonly ExpectedBroker[]): Promise<number> {
+  const address = `127.0.0.1:${nameServerPort}`;
+  // This name server has no certificate, even if the shell has one for the clients of another cluster.
+  const admin = new Admin(address, new RemotingClient());
+  const missing = await awaitBrokers(admin, brokers, electionSecondsMax * 1_000);
+  await admin.client.close();
+  if (missing === undefined) {
+    process.stdout.write(`the brokers have a leader, and the name server ${address} lists them\n`);
+    return exitCodes.ok;
+  }
+  process.stderr.write(
+    `The servers have started, but after ${electionSecondsMax} s ${missing}. Check their logs, and that ` +
+      `the brokers have namesrvAddr=${address}. "fast-try.sh stop" stops them.\n`,
+  );
+  return exitCodes.failed;
 }

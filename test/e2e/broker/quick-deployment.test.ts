@@ -30,15 +30,9 @@ describe("e2e: the quick deployment of a broker group", function () {
 
   it("starts three brokers, of which one leads", async () => {
     await type("sh bin/dledger/fast-try.sh start");
-    await until(async () => {
-      const brokers = await clusterList();
-      return brokers.size === 3 && brokers.has(0);
-    });
-    expect([...(await clusterList()).values()]).to.have.members([
-      "127.0.0.1:30911",
-      "127.0.0.1:30921",
-      "127.0.0.1:30931",
-    ]);
+    const brokers = await clusterList();
+    expect([...brokers.keys()]).to.include(0);
+    expect([...brokers.values()]).to.have.members(["127.0.0.1:30911", "127.0.0.1:30921", "127.0.0.1:30931"]);
   });
 
   it("fails over to another leader without losing an acknowledged message", async () => {
@@ -53,6 +47,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     expect(await type("sh bin/dledger/fast-try.sh start")).to.match(
       /^mqnamesrv 9876 is already running as process \d+$/m,
     );
+    expect([...(await clusterList()).values()]).to.include(leader);
     const consumed = await type("sh bin/mqadmin consumeMessage -t TopicTest");
     expect(
       [...consumed.matchAll(/queueOffset=(\d+) BODY: (.*)/g)].map(([, at, body]) => [at, body]),
