@@ -1,6 +1,7 @@
 import { type Micros, millisecond } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import { type BrokerContext, noTopic } from "../context.ts";
+import { commitsOffset } from "../protocol/browsing.ts";
 import { isGroupName, responseCodes } from "../protocol/codes.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
@@ -14,8 +15,6 @@ import { offsetIn } from "./pulls.ts";
 const commitBatchDelay: Micros = 20 * millisecond;
 /** Offsets per entry. Names are bounded, so the entry stays below 400 KiB. */
 export const commitBatchMax = 1_024;
-/** The bit of a pull's `sysFlag` that marks its `commitOffset` as valid. */
-const pullCommitsFlag = 1;
 
 type Respond = (response: RemotingResponse) => void;
 
@@ -81,7 +80,7 @@ export class ConsumerOffsets {
 
   /** Commits the offset that a pull carries. The pull does not wait: the next one carries an offset again. */
   pulled(fields: Fields): void {
-    if ((Number(fields["sysFlag"]) & pullCommitsFlag) === 0) return;
+    if (!commitsOffset(fields)) return;
     const { group, topic, queue, offset } = positionOf(this.context.state, fields);
     const isValid = isGroupName(group) && Number.isSafeInteger(offset) && offset >= 0;
     if (isValid && offset !== this.context.state.consumed(group, topic, queue))

@@ -2,6 +2,7 @@ import type { WireConnection } from "../../io/wire.ts";
 import { ClientAdmin } from "../admin/client-admin.ts";
 import type { MessageQueries } from "../admin/message-queries.ts";
 import type { BrokerContext } from "../context.ts";
+import { listsDeadLetters } from "../protocol/browsing.ts";
 import { isGroupName, requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
@@ -99,8 +100,12 @@ export class ConsumerGroups {
       if (response !== undefined) reply(response);
       return response !== undefined;
     };
-    groups.use([group]);
+    const isListing =
+      (code === requests.pullMessage || code === requests.litePullMessage) && listsDeadLetters(fields);
+    if (!isListing) groups.use([group]);
     if (!groups.admits(group)) return respond(noGroup(group));
+    // A listing is not a consumer: it must neither follow a pending reset nor complete it.
+    if (isListing) return respond(this.readRefusal(connection, fields));
     switch (code) {
       case requests.updateConsumerOffset:
         if (this.stale.isStale(connection, fields) && Number(fields["commitOffset"]) > 0) return respond({});

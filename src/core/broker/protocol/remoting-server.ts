@@ -106,7 +106,8 @@ export class RemotingConnection implements AcceptedEvents {
   private serve(request: RemotingCommand, reply: Reply): void {
     const rule = this.service.rules.get(request.code);
     if (rule === undefined) return reply(refuse(responseCodes.unknownRequest, whyUnsupported(request.code)));
-    const denied = this.connection.refusal(rule.needs);
+    const { needs } = rule;
+    const denied = this.connection.refusal(typeof needs === "string" ? needs : needs(request.fields));
     if (denied !== undefined) return reply(refuse(responseCodes.forbidden, denied));
     const { addressee } = this.service;
     // Before the signature: another cluster's client would take a denial as final.

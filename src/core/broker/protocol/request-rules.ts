@@ -8,14 +8,16 @@ import {
   queuesMax,
   receiptsMax,
 } from "../limits.ts";
+import { isBrowsing } from "./browsing.ts";
 import { isGroupName, requests, responseCodes, topicNameRule } from "./codes.ts";
 import { errorField } from "./failure.ts";
+import type { Fields } from "./remoting.ts";
 import { decimal, matching, optional, record, type Shape, text } from "./shapes.ts";
 
 /** What a request must satisfy before its handler sees it. A request without a rule reaches no handler. */
 export interface RequestRule {
-  /** The role that the client's certificate needs. */
-  readonly needs: Permission;
+  /** The role that the client's certificate needs. A function receives fields that have not been validated. */
+  readonly needs: Permission | ((fields: Fields) => Permission);
   /** The rights that the client's account needs. Name servers have no accounts. */
   readonly access?: Access;
   /** Validates the header fields. A handler validates the body itself, with `jsonBody`. */
@@ -27,7 +29,7 @@ export type RequestRules = ReadonlyMap<number, RequestRule>;
 
 type FieldShapes = { readonly [name: string]: Shape<unknown> };
 const rule = (
-  needs: Permission,
+  needs: RequestRule["needs"],
   fields: FieldShapes = {},
   invalid: number = responseCodes.systemError,
 ): RequestRule => ({
@@ -126,7 +128,7 @@ function sendRule(nameOf: (field: SendField) => string): RequestRule {
 }
 
 const shortSend = sendRule((field) => shortSendNames[field]);
-const pull = rule("read", {
+const pull = rule((fields) => (isBrowsing(fields) ? "read" : "append"), {
   topic: name,
   consumerGroup: optional(name),
   queueId,
@@ -149,7 +151,8 @@ const offsetMessageId = matching(
 const queueCount = optional(decimal(1, queuesMax));
 
 /**
- * `read` covers everything that a consumer does, including its offsets, acknowledgements, retries and locks.
+ * `read` changes no group. Consuming needs `append`, and so does a heartbeat: a member takes its share of a group's
+ * queues or transaction checks, and may replace its filter.
  * List a new request in access/needs.ts too, or only admin accounts may send it.
  */
 const brokerRequests: RequestRules = new Map([
@@ -178,7 +181,7 @@ const brokerRequests: RequestRules = new Map([
   [
     requests.popMessage,
     rule(
-      "read",
+      "append",
       {
         consumerGroup: groupName,
         topic: name,
@@ -199,12 +202,12 @@ const brokerRequests: RequestRules = new Map([
   ],
   [
     requests.withdrawPop,
-    rule("read", { consumerGroup: groupName, topic: name, popId: name }, responseCodes.illegalMessage),
+    rule("append", { consumerGroup: groupName, topic: name, popId: name }, responseCodes.illegalMessage),
   ],
-  [requests.replayDeadLetter, rule("read", receipt, responseCodes.illegalMessage)],
+  [requests.replayDeadLetter, rule("append", receipt, responseCodes.illegalMessage)],
   [
     requests.resolveDeadLetter,
-    rule("read", { ...subscription, queueId, offset: natural, resolution }, responseCodes.illegalMessage),
+    rule("append", { ...subscription, queueId, offset: natural, resolution }, responseCodes.illegalMessage),
   ],
   [
     requests.getDeadLetterStates,
@@ -216,26 +219,26 @@ const brokerRequests: RequestRules = new Map([
   ],
   [
     requests.startGroup,
-    rule("read", { ...subscription, timestamp: optional(natural) }, responseCodes.illegalMessage),
+    rule("append", { ...subscription, timestamp: optional(natural) }, responseCodes.illegalMessage),
   ],
   [requests.getGroupCounts, rule("read", { topic: optional(name), consumerGroup: optional(groupName) })],
-  [requests.listParkedLeases, rule("read", { consumerGroup: groupName, topic: name, parkedFor: name })],
+  [requests.listParkedLeases, rule("append", { consumerGroup: groupName, topic: name, parkedFor: name })],
   [
     requests.ackMessages,
-    rule("read", { consumerGroup: groupName, topic: name, receipts }, responseCodes.illegalMessage),
+    rule("append", { consumerGroup: groupName, topic: name, receipts }, responseCodes.illegalMessage),
   ],
-  [requests.ackMessage, rule("read", receipt, responseCodes.staleReceipt)],
+  [requests.ackMessage, rule("append", receipt, responseCodes.staleReceipt)],
   [
     requests.changeInvisibleTime,
     rule(
-      "read",
+      "append",
       { ...receipt, invisibleTime, retry: optional(name), unstarted: optional(name) },
       responseCodes.illegalMessage,
     ),
   ],
   [
     requests.sendMessageBack,
-    rule("read", {
+    rule("append", {
       group: optional(groupName),
       offset: optional(natural),
       delayLevel: int,
@@ -245,13 +248,13 @@ const brokerRequests: RequestRules = new Map([
   [requests.queryConsumerOffset, rule("read", { consumerGroup: name, topic: name, queueId })],
   [
     requests.updateConsumerOffset,
-    rule("read", { consumerGroup: groupName, topic: name, queueId, commitOffset: natural }),
+    rule("append", { consumerGroup: groupName, topic: name, queueId, commitOffset: natural }),
   ],
-  [requests.heartBeat, rule("read")],
+  [requests.heartBeat, rule("append")],
   [requests.checkFilter, rule("read")],
   [requests.unregisterClient, rule("read")],
-  [requests.lockQueues, rule("read")],
-  [requests.unlockQueues, rule("read")],
+  [requests.lockQueues, rule("append")],
+  [requests.unlockQueues, rule("append")],
   [requests.getConsumerListByGroup, ofGroup],
   [requests.getConsumerConnections, ofGroup],
   [requests.getProducerConnections, rule("read", { producerGroup: name })],

@@ -397,16 +397,25 @@ describe("a queue client on two broker groups with TLS and access control @slow"
 
   it("needs only the rights that the manual names, and reports a denial", async () => {
     const [denied] = [await newTopic(), await queue.create("open")];
-    const [sender, reader] = [connect("shop", "append"), connect("shop", "read")];
+    const [sender, reader] = [connect("shop", "append"), connect("operator", "read")];
     expect(await sender.create("open")).to.equal(false);
     await sender.send("open", "allowed");
     const stop = new AbortController();
-    await reader.work("open", { group: "open", signal: stop.signal }, () => stop.abort());
+    await sender.work("open", { group: "open", signal: stop.signal }, () => stop.abort());
+    await sender.send("open", "refused");
+    const [{ id }] = await take("open", 1, {}, ({ text }) => {
+      throw new Refusal(text);
+    });
+    await until(async () => expect(await Array.fromAsync(reader.deadLetters("open"))).to.not.be.empty);
+    expect((await reader.counts("open")).dead).to.be.above(0);
     const calls = [
       sender.create("new"),
       sender.send(denied, "x"),
       reader.send("open", "x"),
-      reader.work("open", { group: denied }, () => undefined),
+      sender.work("open", { group: denied }, () => undefined),
+      reader.work("open", { group: "open" }, () => undefined),
+      reader.replay("open"),
+      reader.discard("open", { id }),
     ];
     for (const fault of await Promise.all(calls.map(faultOf))) expect(fault.code).to.equal("not-authorised");
   });

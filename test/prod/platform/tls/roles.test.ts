@@ -26,6 +26,11 @@ const sends =
   "sendMessage sendMessageV2 sendBatch sendKeyedBatch sendReply sendReplyV2 endTransaction pollTransactionChecks".split(
     " ",
   );
+const consumption = [
+  ..."heartBeat lockQueues unlockQueues updateConsumerOffset startGroup sendMessageBack".split(" "),
+  ..."popMessage withdrawPop ackMessage ackMessages changeInvisibleTime listParkedLeases".split(" "),
+  ..."replayDeadLetter resolveDeadLetter".split(" "),
+];
 const administration = [
   ..."createTopic deleteTopicInBroker deleteTopicInNameService".split(" "),
   ..."createTopics cleanExpiredQueues cleanUnusedTopics deleteExpiredLog".split(" "),
@@ -61,7 +66,12 @@ describe("the roles of certificates", () => {
 
   it("decide what a client may request from a broker and a name server @slow", async () => {
     await start(true);
-    expect(await denied(holders.read)).to.have.members([...sends, ...administration, ...registration]);
+    expect(await denied(holders.read)).to.have.members([
+      ...sends,
+      ...consumption,
+      ...administration,
+      ...registration,
+    ]);
     expect(await denied(holders.append)).to.have.members([...administration, ...registration]);
     expect(await denied(holders.node)).to.have.members(administration);
     expect(await denied(holders.admin)).to.deep.equal([]);
@@ -69,6 +79,35 @@ describe("the roles of certificates", () => {
       expect(await denied(stranger).catch(({ code }) => code), "the connection is closed").to.equal(
         "unavailable",
       );
+  });
+
+  it("let a reader pull messages and dead letters, but not as a consumer", async () => {
+    await start(true);
+    const { broker } = cluster;
+    for (const topic of ["t", "%DLQ%g"]) broker.send(topic, "text");
+    const client = new RemotingClient(tlsOf(holders.read));
+    const listing = { consumerGroup: "g", topic: "%DLQ%g", isRepair: "true" };
+    const commit = { sysFlag: "1", commitOffset: "1" };
+    try {
+      for (const code of [requests.pullMessage, requests.litePullMessage]) {
+        const pull = async (more) => {
+          const fields = { topic: "t", queueId: "0", queueOffset: "0", sysFlag: "0", ...more };
+          return (await client.send(cluster.addresses.broker, code, fields)).code;
+        };
+        for (const more of [{}, { consumerGroup: "TOOLS_CONSUMER" }, listing])
+          expect(await pull(more), JSON.stringify(more)).to.equal(0);
+        for (const more of [
+          { consumerGroup: "g" },
+          { ...listing, topic: "t" },
+          { ...listing, ...commit },
+          commit,
+        ])
+          expect(await pull(more), JSON.stringify(more)).to.equal(16);
+      }
+    } finally {
+      await client.close();
+    }
+    expect([...broker.state.groups.settings.keys(), ...broker.state.readers.groups()]).to.deep.equal([]);
   });
 
   it("also apply when certificates are optional, and a client without one may append and read @slow", async () => {
@@ -93,7 +132,12 @@ describe("the roles of certificates", () => {
         if ((await cluster.call(method, request))[0].status.code === 40_300) methods.push(method);
       return methods;
     };
-    expect(await forbidden(holders.read)).to.deep.equal(["SendMessage", "EndTransaction"]);
+    expect(await forbidden(holders.read)).to.deep.equal([
+      ..."SendMessage ReceiveMessage ChangeInvisibleDuration AckMessage ForwardMessageToDeadLetterQueue".split(
+        " ",
+      ),
+      ..."PullMessage UpdateOffset Telemetry NotifyClientTermination EndTransaction".split(" "),
+    ]);
     expect(await forbidden(authority.client("sales"))).to.have.length(validCalls.length);
     expect(cluster.broker.pull("t")).to.deep.equal([]);
     expect(await forbidden(holders.append)).to.deep.equal([]);

@@ -120,37 +120,35 @@ export class GrpcProxy {
     return this.listener.connections;
   }
 
-  /** A method that is not listed here is not served. `read` covers everything that a consumer does. */
+  /** A method that is not listed here is not served. `read` changes no consumer group. */
   private handlers(): { readonly [method: string]: Handler } {
     const { messages, sends, transactions, calls } = this;
     const { renewals } = messages;
     const pulls = new GrpcPulls(this.routes);
     const read = (shape = anyRequest) => ({ needs: "read", shape }) as const;
+    const append = (shape = anyRequest) => ({ needs: "append", shape }) as const;
     return {
       QueryRoute: calls.unary(read(routeRequest), this.route.bind(this)),
       QueryAssignment: calls.unary(read(routeRequest), this.assignment.bind(this)),
-      SendMessage: calls.unary({ needs: "append", shape: sendRequest }, sends.send.bind(sends)),
-      EndTransaction: calls.unary(
-        { needs: "append", shape: endRequest },
-        transactions.end.bind(transactions),
-      ),
-      ReceiveMessage: calls.streaming(read(receiveRequest), messages.receive.bind(messages)),
-      AckMessage: calls.unary(read(ackRequest), messages.acknowledge.bind(messages)),
-      ChangeInvisibleDuration: calls.unary(read(settleRequest), messages.extend.bind(messages)),
+      SendMessage: calls.unary(append(sendRequest), sends.send.bind(sends)),
+      EndTransaction: calls.unary(append(endRequest), transactions.end.bind(transactions)),
+      ReceiveMessage: calls.streaming(append(receiveRequest), messages.receive.bind(messages)),
+      AckMessage: calls.unary(append(ackRequest), messages.acknowledge.bind(messages)),
+      ChangeInvisibleDuration: calls.unary(append(settleRequest), messages.extend.bind(messages)),
       ForwardMessageToDeadLetterQueue: calls.unary(
-        read(settleRequest),
+        append(settleRequest),
         messages.sendToDeadLetter.bind(messages),
       ),
-      PullMessage: calls.streaming(read(pullRequest), pulls.pull.bind(pulls)),
-      UpdateOffset: calls.unary(read(offsetRequest), pulls.updateOffset.bind(pulls)),
+      PullMessage: calls.streaming(append(pullRequest), pulls.pull.bind(pulls)),
+      UpdateOffset: calls.unary(append(offsetRequest), pulls.updateOffset.bind(pulls)),
       GetOffset: calls.unary(read(offsetRequest), pulls.getOffset.bind(pulls)),
       QueryOffset: calls.unary(read(offsetQuery), pulls.queryOffset.bind(pulls)),
       Heartbeat: calls.unary(read(), async () => ({ status: ok })),
-      NotifyClientTermination: calls.unary(read(), async (_, client) => {
+      NotifyClientTermination: calls.unary(append(), async (_, client) => {
         renewals.terminated(client);
         return { status: ok };
       }),
-      Telemetry: calls.duplex<TelemetryCommand>("read", (call) => {
+      Telemetry: calls.duplex<TelemetryCommand>("append", (call) => {
         const client = clientOf(call);
         renewals.connected(client);
         call.once("close", () => renewals.disconnected(client, performance.now()));

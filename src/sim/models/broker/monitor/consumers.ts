@@ -94,7 +94,9 @@ export class ConsumerModel {
     const { context, groups } = this;
     const { group: retried, consumerGroup: group = retried ?? "", topic = "" } = fields;
     const settings = settingsOf(context, group);
-    groups.use([group]);
+    const isRepair = fields["isRepair"] === "true" && topic === `%DLQ%${group}`;
+    const isListing = isRepair && (code === requests.pullMessage || code === requests.litePullMessage);
+    if (!isListing) groups.use([group]);
     if (!groups.admits(group)) return { code: codes.noGroup };
     if (code === requests.updateConsumerOffset)
       return this.isStale(link, fields) && Number(fields["commitOffset"]) > 0
@@ -103,7 +105,6 @@ export class ConsumerModel {
     if (code === requests.sendMessageBack)
       return retried !== undefined && settings.retryQueueNums === 0 ? success : undefined;
     if (code === requests.startGroup) return expectStart(context, fields);
-    const isRepair = fields["isRepair"] === "true" && topic === `%DLQ%${group}`;
     const member = context
       .clients()
       .consumers(group)
@@ -114,7 +115,7 @@ export class ConsumerModel {
       return undefined;
     if (isBarred || !isReadable || (!settings.consumeEnable && !isRepair))
       return { ...forbidden, fields: { paused: "true" } };
-    return code === requests.popMessage ? undefined : this.pull(link, fields);
+    return code === requests.popMessage || isListing ? undefined : this.pull(link, fields);
   }
 
   /** A broker forwards only such commits. */

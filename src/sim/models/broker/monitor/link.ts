@@ -85,7 +85,7 @@ const adminRequests: readonly number[] = [
   requests.wipeWritePermission,
   requests.addWritePermission,
 ];
-const appendRequests: readonly number[] = [
+const producerRequests: readonly number[] = [
   requests.sendMessage,
   requests.sendMessageV2,
   requests.sendBatch,
@@ -96,9 +96,36 @@ const appendRequests: readonly number[] = [
   requests.sendReplyV2,
 ];
 
-function permissionFor(code: number): Permission {
+const consumerRequests: readonly number[] = [
+  requests.heartBeat,
+  requests.lockQueues,
+  requests.unlockQueues,
+  requests.updateConsumerOffset,
+  requests.startGroup,
+  requests.popMessage,
+  requests.withdrawPop,
+  requests.ackMessage,
+  requests.ackMessages,
+  requests.changeInvisibleTime,
+  requests.listParkedLeases,
+  requests.sendMessageBack,
+  requests.replayDeadLetter,
+  requests.resolveDeadLetter,
+];
+
+/** Whether a pull commits an offset, or reads as a group that is not a tool's. */
+function isConsumersPull({ code, fields: { consumerGroup = "", sysFlag } }: Frame): boolean {
+  if (code !== requests.pullMessage && code !== requests.litePullMessage) return false;
+  return Number(sysFlag) % 2 === 1 || !/^$|^TOOLS_CONSUMER$|^CID_RMQ_SYS_/.test(consumerGroup);
+}
+
+function permissionFor(request: Frame): Permission {
+  const { code } = request;
   if (code === requests.registerBroker || code === requests.unregisterBroker) return "node";
-  return adminRequests.includes(code) ? "admin" : appendRequests.includes(code) ? "append" : "read";
+  if (adminRequests.includes(code)) return "admin";
+  const writes =
+    producerRequests.includes(code) || consumerRequests.includes(code) || isConsumersPull(request);
+  return writes ? "append" : "read";
 }
 
 const permits = (role: string, needs: Permission): boolean =>
@@ -231,7 +258,7 @@ export class MonitoredLink {
   private expectationOf(request: Frame): Expectation {
     const { invalid } = request.fields;
     if (invalid === undefined)
-      return permits(this.role, permissionFor(request.code)) ? this.model.expect(this, request) : forbidden;
+      return permits(this.role, permissionFor(request)) ? this.model.expect(this, request) : forbidden;
     // The leader's monitor checks the response, unless this broker refuses the request or cannot reach the leader.
     if (this.model.diverts?.(this, request) === true)
       return {
@@ -243,7 +270,7 @@ export class MonitoredLink {
       };
     const isRefusedAnyway =
       this.model.refusesAll(request.code) ||
-      (permissionFor(request.code) === "append" && this.model.refusesSends?.() === true);
+      (producerRequests.includes(request.code) && this.model.refusesSends?.() === true);
     return {
       check: (response) =>
         isRefusedAnyway && response.code === codes.notServing
