@@ -29,6 +29,8 @@ export interface AppendOrigin {
   readonly source: unknown;
   /** For how long the client waits; Infinity if the append must not be refused for its delay. */
   readonly timeout: Micros;
+  /** Whether the caller bounds such appends itself, by pausing their source. They wait even if the queue is full. */
+  readonly isPaced?: boolean;
   /** Whether the client has left, so that an append that has waited is pointless. */
   isGone?(): boolean;
   /** Called when an append has waited and is about to enter the log. It may update times in the bodies, in place. */

@@ -23,6 +23,8 @@ export class AppendAdmission {
   private readonly admission: FairAdmission<unknown>;
   /** Why waiting appends are refused. It is `pending-full` except during `abandon`. */
   private refusalCode: FaultCode = "pending-full";
+  /** The waiting appends of paced sources. They do not count towards the limits, so they lock no other client out. */
+  private readonly paced = { count: 0, bytes: 0 };
 
   constructor(options: AppendAdmissionOptions) {
     this.options = options;
@@ -41,16 +43,22 @@ export class AppendAdmission {
     const submittedAt = this.options.clock.monotonic();
     let bytes = 0;
     for (const body of batch.bodies) bytes += body.length + requestOverheadBytes;
+    const isPaced = origin.isPaced === true;
+    if (isPaced) this.countPaced(1, bytes);
     const applicant: Applicant = {
       bytes,
       timeout: origin.timeout,
       start: (ticket) => {
+        if (isPaced) this.countPaced(-1, -bytes);
         if (ticket.sentAt > submittedAt) origin.refresh?.(batch.bodies);
         this.start(batch, origin, ticket, done);
       },
-      refuse: () => done(this.refusal(), undefined as never),
+      refuse: () => {
+        if (isPaced) this.countPaced(-1, -bytes);
+        done(this.refusal(), undefined as never);
+      },
     };
-    if (this.isFull(origin.source)) this.admission.reject(applicant);
+    if (!isPaced && this.isFull(origin.source)) this.admission.reject(applicant);
     else this.admission.submit(origin.source, applicant);
   }
 
@@ -61,14 +69,19 @@ export class AppendAdmission {
     this.refusalCode = "pending-full";
   }
 
+  private countPaced(count: number, bytes: number): void {
+    this.paced.count += count;
+    this.paced.bytes += bytes;
+  }
+
   private isFull(source: unknown): boolean {
-    const { admission } = this;
+    const { admission, paced } = this;
     if (admission.waitingCount === 0) return false;
     const { pendingAppendsMax, pendingAppendBytesMax } = this.options.limits;
     const factor = admission.waitingBytes(source) === 0 ? lightSourceFactor : 1;
     return (
-      admission.waitingCount >= factor * pendingAppendsMax ||
-      admission.waitingBytes() >= factor * pendingAppendBytesMax
+      admission.waitingCount - paced.count >= factor * pendingAppendsMax ||
+      admission.waitingBytes() - paced.bytes >= factor * pendingAppendBytesMax
     );
   }
 

@@ -31,6 +31,17 @@ describe("a leader's admission of appends", () => {
     expect(admission.load.refusals).to.equal(2);
   });
 
+  it("refuses no paced append at the limit, and does not count those against other clients", () => {
+    const { admission, append, results } = stalledLeader();
+    for (let n = 0; n < 8; n++) append(`p${n}`, { isPaced: true });
+    for (const name of ["a0", "a1", "a2", "a3", "a4"]) append(name);
+    expect(results.splice(0)).to.deep.equal(["a4 pending-full"]);
+    // The first has started, and the others now fail.
+    admission.abandon("not-leader");
+    for (let n = 0; n < 8; n++) append(`a${n}`);
+    expect(admission.waitingCount).to.equal(4);
+  });
+
   it("does not propose the waiting appends of a client that has left", () => {
     const { append, commit, started, results } = stalledLeader();
     append("a0");

@@ -63,6 +63,9 @@ export interface RemotingService {
  */
 const requestsMax = 65_536;
 const requestBytesMax = 64 * mebibyte;
+/** Lower limits for one-way requests. Their sender would not learn of a refusal, so it must be slowed down instead. */
+const oneWayRequestsMax = 512;
+const oneWayBytesMax = 2 * mebibyte;
 /** Concurrent message reads per connection. Each may produce a response of several megabytes. */
 const readsMax = 8;
 const noRefusal = (): undefined => undefined;
@@ -80,6 +83,7 @@ export class RemotingConnection implements AcceptedEvents {
   private reads = 0;
   private requests = 0;
   private requestBytes = 0;
+  private readonly oneWay = { requests: 0, bytes: 0 };
   private isPacing = false;
   private isOpen = true;
 
@@ -138,14 +142,12 @@ export class RemotingConnection implements AcceptedEvents {
 
   private replyTo(opaque: number, isOneWay: boolean, bytes: number): Reply {
     let hasResponded = false;
-    this.requests += 1;
-    this.requestBytes += bytes;
+    this.countInFlight(1, bytes, isOneWay);
     const reply: Reply = (response) => {
       if (hasResponded) return;
       const frame = isOneWay || !this.isOpen ? undefined : encodePieces(opaque, response);
       hasResponded = true;
-      this.requests -= 1;
-      this.requestBytes -= bytes;
+      this.countInFlight(-1, -bytes, isOneWay);
       if (frame !== undefined && (this.unsent.length > 0 || !this.connection.send(frame.first, frame.rest)))
         this.unsent.push(frame);
       this.pace();
@@ -161,6 +163,14 @@ export class RemotingConnection implements AcceptedEvents {
       this.pace();
     };
     return reply;
+  }
+
+  private countInFlight(requests: number, bytes: number, isOneWay: boolean): void {
+    this.requests += requests;
+    this.requestBytes += bytes;
+    if (!isOneWay) return;
+    this.oneWay.requests += requests;
+    this.oneWay.bytes += bytes;
   }
 
   private startRead(read: (done: () => void) => void, failed: () => void): void {
@@ -191,8 +201,12 @@ export class RemotingConnection implements AcceptedEvents {
     while (this.waitingReads.length > 0 && this.reads < readsMax && this.unsent.length === 0)
       this.waitingReads.shift()?.();
     this.isPacing = false;
-    if (this.unsent.length > 0 || this.requests >= requestsMax || this.requestBytes >= requestBytesMax)
-      this.connection.pause();
+    const isFull =
+      this.requests >= requestsMax ||
+      this.requestBytes >= requestBytesMax ||
+      this.oneWay.requests >= oneWayRequestsMax ||
+      this.oneWay.bytes >= oneWayBytesMax;
+    if (this.unsent.length > 0 || isFull) this.connection.pause();
     else this.connection.resume();
   }
 
