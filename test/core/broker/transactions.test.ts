@@ -51,6 +51,36 @@ describe("a transaction", () => {
     expect(checksWithin(10)).to.deep.equal([]);
   });
 
+  describe("whose check was answered with a rollback", () => {
+    const answer = (transaction: Fields): number =>
+      end({ ...transaction, fromTransactionCheck: "true" }, rollBack);
+
+    it("is still committed by its producer, and is not checked meanwhile", () => {
+      const a = begin("a");
+      expect([checksWithin(7), answer(a)]).to.deep.equal([["a"], 0]);
+      expect([checksWithin(440), broker.pull("t")]).to.deep.equal([[], []]);
+      expect([end(a, commit), broker.pull("t").map(textOf)]).to.deep.equal([0, ["a"]]);
+    });
+
+    it("is rolled back by its producer at once, or after the time of all checks without any producer", () => {
+      const [a, b] = [begin("a"), begin("b")];
+      expect([checksWithin(7), answer(a), answer(b)]).to.deep.equal([["a", "b"], 0, 0]);
+      expect([end(a, rollBack), end(a, commit)]).to.deep.equal([0, responseCodes.illegalOperation]);
+      for (let passed = 0; passed < 460; passed++) broker.clock.pass(second);
+      expect(broker.state.transactions.find(Number(b.commitLogOffset))).to.include({
+        decision: "rolled back",
+      });
+      expect([end(b, commit), broker.pull("t")]).to.deep.equal([responseCodes.illegalOperation, []]);
+    });
+
+    it("is checked again by the next leader", () => {
+      const a = begin("a");
+      expect([checksWithin(7), answer(a)]).to.deep.equal([["a"], 0]);
+      broker.restart();
+      expect(checksWithin(35)).to.deep.equal(["a"]);
+    });
+  });
+
   it("of a gRPC producer is checked with each transactional producer in turn, and seldom with another", () => {
     begin("a", { PGROUP: proxyProducerGroup });
     const poll = (producerId: string) =>

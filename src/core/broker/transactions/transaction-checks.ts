@@ -6,7 +6,7 @@ import { requests } from "../protocol/codes.ts";
 import { readable } from "../protocol/long-properties.ts";
 import { messageId } from "../protocol/message.ts";
 import { abortEntry, checksEntry } from "../state/entries.ts";
-import type { Pending } from "../state/transaction-table.ts";
+import type { Abort, Pending } from "../state/transaction-table.ts";
 import { firstCheckMsMax, proxyProducerGroup } from "./half-messages.ts";
 import { ProxyChecks } from "./proxy-checks.ts";
 import type { Transactions } from "./transactions.ts";
@@ -18,6 +18,8 @@ interface Seen {
   readonly at: Micros;
   /** When the next check was last sent, or queued for a proxy. It is not counted yet. */
   askedAt?: Micros;
+  /** When a check was first answered with a rollback. It is not replicated, so the next leader asks again. */
+  rolledBackAt?: Micros | undefined;
 }
 
 /** The pause between sweeps, with and without undecided transactions. */
@@ -29,7 +31,8 @@ const dueMax = 64;
 
 /**
  * The leader's sweep over undecided transactions: it asks their producers, and gives up after the last check. Only a
- * check that goes to a producer counts, so a transaction outlasts any outage of its producers.
+ * check that goes to a producer counts, so a transaction outlasts any outage of its producers. After a provisional
+ * rollback, it stops asking, and waits for a commit for as long as all checks would take.
  */
 export class TransactionChecks {
   private readonly context: BrokerContext;
@@ -48,6 +51,10 @@ export class TransactionChecks {
     this.context = context;
     this.transactions = transactions;
     this.proxy = new ProxyChecks(context, (offsets) => this.count(offsets, () => undefined));
+    transactions.onProvisionalRollback = (offset) => {
+      const seen = this.seenOf(offset);
+      if (seen !== undefined) seen.rolledBackAt ??= context.clock.monotonic();
+    };
   }
 
   start(): void {
@@ -80,13 +87,23 @@ export class TransactionChecks {
     const { state, log } = this.context;
     const due = this.nextDue();
     const expired = due.flatMap(([offset, { copy = offset }]) => (copy < state.expired ? [offset] : []));
-    const retained = due.filter(([offset, { copy = offset }]) => copy >= state.expired);
+    const unexpired = due.filter(([offset, { copy = offset }]) => copy >= state.expired);
+    const rolledBack = unexpired.flatMap(([offset]) => (this.isRolledBack(offset) ? [offset] : []));
+    const retained = unexpired.filter(([offset]) => !this.isRolledBack(offset));
     const isSpent = ([, pending]: Due[number]): boolean => this.isSpent(pending);
     this.isBusy = true;
     this.transactions.discard(retained.filter(isSpent).map(([offset]) => offset));
-    log.append(expired.length > 0 ? [abortEntry({ offsets: expired, decision: "discarded" })] : [], () =>
+    const aborts: readonly Abort[] = [
+      { offsets: expired, decision: "discarded" },
+      { offsets: rolledBack, decision: "rolled back" },
+    ];
+    log.append(aborts.filter(({ offsets }) => offsets.length > 0).map(abortEntry), () =>
       this.check(retained.filter((transaction) => !isSpent(transaction))),
     );
+  }
+
+  private isRolledBack(offset: number): boolean {
+    return this.seenOf(offset)?.rolledBackAt !== undefined;
   }
 
   private isSpent({ checks }: Pending): boolean {
@@ -116,7 +133,8 @@ export class TransactionChecks {
         break;
       }
       const [key, pending] = next.value;
-      const isDue = this.isDue(Number(key), pending) && (this.isSpent(pending) || this.hasProducer(pending));
+      const needsProducer = !this.isSpent(pending) && !this.isRolledBack(Number(key));
+      const isDue = this.isDue(Number(key), pending) && (!needsProducer || this.hasProducer(pending));
       if (isDue || (pending.copy ?? Number(key)) < state.expired) due.push([Number(key), pending]);
     }
     return due;
@@ -126,8 +144,13 @@ export class TransactionChecks {
   private isDue(offset: number, { checks, checkAt, waitMs }: Pending): boolean {
     const { clock, log, messaging } = this.context;
     const earlier = this.seenEarlier.get(offset);
-    const seen: Seen = earlier?.checks === checks ? earlier : { checks, at: clock.monotonic() };
+    const rolledBackAt = earlier?.rolledBackAt;
+    const seen: Seen = earlier?.checks === checks ? earlier : { checks, at: clock.monotonic(), rolledBackAt };
     this.seen.set(offset, seen);
+    if (rolledBackAt !== undefined) {
+      const graceMs = messaging.transactionChecksMax * messaging.transactionCheckIntervalMs;
+      return clock.monotonic() - rolledBackAt >= graceMs * millisecond;
+    }
     const observed = clock.monotonic() - (seen.askedAt ?? seen.at);
     if (checks > 0 || seen.askedAt !== undefined)
       return observed >= messaging.transactionCheckIntervalMs * millisecond;

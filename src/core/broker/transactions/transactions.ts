@@ -33,6 +33,8 @@ export class Transactions {
   refusedCommits = 0;
   /** Transactions that this process has discarded after their last check. */
   discarded = 0;
+  /** Receives a pending transaction whose check was answered with a rollback. */
+  onProvisionalRollback: (offset: number) => void = () => undefined;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -42,7 +44,11 @@ export class Transactions {
     return this.copies.size > 0;
   }
 
-  /** Succeeds only if the transaction has the requested decision, whichever request made it. */
+  /**
+   * Succeeds only if the transaction has the requested decision, whichever request made it. The exception is a rollback
+   * that answers a check, which is provisional: a checker cannot tell a local transaction that has failed from one that
+   * is still running, and a remoting producer would not learn that its commit was refused.
+   */
   end(fields: Fields, reply: Reply): void {
     const { log, events } = this.context;
     const [offset, type] = [Number(fields["commitLogOffset"]), Number(fields["commitOrRollback"])];
@@ -59,6 +65,10 @@ export class Transactions {
     if (known === undefined) return log.confirm(reply, conclude);
     const denied = reply.refusalOf([publish(known.topic)]);
     if (denied !== undefined || "decision" in known) return conclude(denied);
+    if (decision === "rolled back" && fields["fromTransactionCheck"] === "true") {
+      this.onProvisionalRollback(offset);
+      return reply({});
+    }
     events?.emit({
       action: decision === "committed" ? "commits" : "rolls back",
       about: [aboutMessage(offset)],

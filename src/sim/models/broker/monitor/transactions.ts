@@ -54,6 +54,8 @@ export class TransactionMonitor {
   private readonly commits = new Map<number, Expected[]>();
   /** The transactions whose producers were asked since their last check was counted. */
   private readonly asked = new Set<number>();
+  /** When a check of each transaction was first answered with a rollback, in true time. */
+  private readonly rolledBackAt = new Map<number, Micros>();
   /** For how many ticks each transaction has been due without anything happening to it. */
   private readonly overdue = new Map<number, number>();
   /** The polls that wait, and since when. */
@@ -86,6 +88,12 @@ export class TransactionMonitor {
     return (checks > 0 ? this.context.messaging.transactionCheckIntervalMs : waitMs) * millisecond;
   }
 
+  /** For how long a rollback that has answered a check leaves the transaction open to a commit. */
+  private get grace(): Micros {
+    const { transactionChecksMax, transactionCheckIntervalMs } = this.context.messaging;
+    return transactionChecksMax * transactionCheckIntervalMs * millisecond;
+  }
+
   /** By true time, so no wall clock excuses it. */
   private isEarly(offset: number, one: Transaction): boolean {
     const { history } = this.context;
@@ -110,6 +118,11 @@ export class TransactionMonitor {
     if (known === undefined) return afterConfirmation(context, unknownTransaction.code, result);
     if (known.decision !== undefined && !context.state().transactions.mayBeForgotten(offset)) return result();
     if (known.decision === undefined && wanted === "rolled back") {
+      if (fields["fromTransactionCheck"] === "true") {
+        this.rolledBackAt.getOrInsert(offset, context.history.now());
+        this.overdue.delete(offset);
+        return success;
+      }
       const write: Write = { commands: () => [{ kind: "abort", offsets: [offset], decision: wanted }] };
       log.immediate.push(write);
       return afterWrite(write, result);
@@ -271,10 +284,11 @@ export class TransactionMonitor {
   }
 
   private problemOfAbort({ offsets, decision }: Abort): string | undefined {
-    const isExpired = offsets.every(
-      (offset) => (this.find(offset)?.copy ?? offset) < this.context.state().expired,
-    );
-    return isExpired && decision === "discarded"
+    const now = this.context.history.now();
+    const isExpired = (offset: number) => (this.find(offset)?.copy ?? offset) < this.context.state().expired;
+    const hasWaited = (offset: number) =>
+      (now - (this.rolledBackAt.get(offset) ?? now)) * driftMax >= this.grace;
+    return offsets.every(decision === "discarded" ? isExpired : hasWaited)
       ? undefined
       : `no request calls for ${offsets} to be ${decision}`;
   }
@@ -337,9 +351,10 @@ export class TransactionMonitor {
       const isWaiting = context.log.unreadable.has(offset) || !this.mayProceed(one);
       const ticks = isWaiting ? 0 : (overdue.get(offset) ?? 0) + 1;
       overdue.set(offset, ticks);
+      const grace = this.rolledBackAt.has(offset) ? this.grace : 0;
       if (
         ticks >
-        context.ticksFor(Math.max(this.waitOf(one), this.waitOf({ ...one, checks: 1 }))) +
+        context.ticksFor(Math.max(this.waitOf(one), this.waitOf({ ...one, checks: 1 }), grace)) +
           2 * context.ticksFor(sweepInterval)
       )
         context.fail(

@@ -114,12 +114,19 @@ export class TransactionalProducer {
       const payment = this.audit.payments.get(properties["UNIQ_KEY"] ?? "");
       if (payment === undefined) continue;
       payment.isChecked = true;
+      const group = properties["PGROUP"];
+      // Only remoting producers mark their answers.
       if (hasChecker && !this.client.dice.oneIn(5))
-        this.client.fork(this.end(payment, properties["PGROUP"], commitLogOffset));
+        this.client.fork(this.end(payment, group, commitLogOffset, group === ownGroup));
     }
   }
 
-  private *end(payment: Payment, producerGroup: string | undefined, commitLogOffset: number): Task<void> {
+  private *end(
+    payment: Payment,
+    producerGroup: string | undefined,
+    commitLogOffset: number,
+    fromTransactionCheck = false,
+  ): Task<void> {
     const { client } = this;
     const { dice } = client;
     yield* client.pause(dice.pick([1, 1, dice.below(30), dice.below(1_000)]) * millisecond);
@@ -131,11 +138,13 @@ export class TransactionalProducer {
       fields: {
         producerGroup,
         commitLogOffset,
+        fromTransactionCheck: String(fromTransactionCheck),
         commitOrRollback: { commit: 8, rollback: 12, hang: 0 }[decision],
         [dice.pick(["msgId", "transactionId"])]: payment.key,
       },
       isOneWay: dice.oneIn(3),
     });
-    if (code === 0 && decision !== "hang") this.audit.confirm(payment, decision);
+    const isProvisional = fromTransactionCheck && decision === "rollback";
+    if (code === 0 && decision !== "hang" && !isProvisional) this.audit.confirm(payment, decision);
   }
 }
