@@ -9,6 +9,12 @@ const batchBytesMax = 1_024 * 1_024;
 
 export type EntrySource<T> = Iterable<T> | AsyncIterable<T>;
 
+/**
+ * The results of `appendAll` and `sendAll`. Iterate over them to receive each in turn. `await` stores the whole
+ * source instead, and returns all results in an array.
+ */
+export type AppendResults<Result> = AsyncGenerator<Result, void, undefined> & PromiseLike<Result[]>;
+
 /** An entry that is ready to be sent. Its length is in bytes. */
 export interface Sized {
   readonly length: number;
@@ -130,7 +136,7 @@ export function appendedAt({ indexes, term, outcomes }: AppendResult, at = 0): A
 export function appendAll<T, Body extends Sized, Position>(
   source: EntrySource<T>,
   optionsOf: () => AppendAllOptions<T, Body, Position>,
-): AsyncGenerator<Position, void, undefined> {
+): AppendResults<Position> {
   // The source is the caller's code, whoever reads the results or aborts the signal.
   const inCallersContext = AsyncLocalStorage.snapshot();
   let ahead: ReadAhead<T, Body> | undefined;
@@ -151,5 +157,15 @@ export function appendAll<T, Body extends Sized, Position>(
       await stop();
     }
   }
-  return withPromptClose(results(), () => void stop());
+  return awaitable(withPromptClose(results(), () => void stop()));
+}
+
+/** Awaiting a plain generator would succeed at once, and store nothing. */
+function awaitable<Result>(results: AsyncGenerator<Result, void, undefined>): AppendResults<Result> {
+  let all: Promise<Result[]> | undefined;
+  const then: PromiseLike<Result[]>["then"] = (resolve, reject) => {
+    all ??= Array.fromAsync(results);
+    return all.then(resolve, reject);
+  };
+  return Object.assign(results, { then });
 }

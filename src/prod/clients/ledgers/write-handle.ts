@@ -1,7 +1,7 @@
 import { millisecond } from "../../../core/base/units.ts";
 import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
-import { appendAll, type EntrySource } from "../common/append-all.ts";
+import { type AppendResults, appendAll, type EntrySource } from "../common/append-all.ts";
 import { appendInOrder, type OrderedAppender } from "../common/append-in-order.ts";
 import type { CallLimits } from "../common/calls.ts";
 import { checkedSource, copyOptions, EntryCopies } from "../common/client-input.ts";
@@ -84,10 +84,7 @@ export class WriteHandle {
    * ledger has a prefix of them. Leaving the loop stops it, with no append in flight.
    * @returns each entry's id, in order. `timeoutMs` applies to each batch.
    */
-  appendAll(
-    entries: EntrySource<Uint8Array | string>,
-    options?: CallOptions,
-  ): AsyncGenerator<number, void, undefined> {
+  appendAll(entries: EntrySource<Uint8Array | string>, options?: CallOptions): AppendResults<number> {
     const { writer, context } = this;
     const given = copyOptions(options);
     const appender: OrderedAppender<number> = {

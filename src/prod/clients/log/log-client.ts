@@ -20,7 +20,7 @@ import type { MembersChange } from "../../../core/raft/members.ts";
 import type { SystemClock } from "../../platform/ports/clock.ts";
 import { addAbortListener, removeAbortListener } from "../../platform/process/abort-listeners.ts";
 import type { Turns } from "../../platform/process/turn.ts";
-import { appendAll, appendedAt, type EntrySource } from "../common/append-all.ts";
+import { type AppendResults, appendAll, appendedAt, type EntrySource } from "../common/append-all.ts";
 import {
   checkedAfter,
   checkedIndex,
@@ -134,10 +134,7 @@ export class LogClient {
    * them in atomic batches whose size follows the speed of the log. Leaving the loop stops it, with no append in flight.
    * @returns each entry's position, in order. `timeoutMs` applies to each batch.
    */
-  appendAll(
-    entries: EntrySource<Uint8Array | string>,
-    given: CallOptions = {},
-  ): AsyncGenerator<Appended, void, undefined> {
+  appendAll(entries: EntrySource<Uint8Array | string>, given: CallOptions = {}): AppendResults<Appended> {
     const options = copyOptions(given);
     const positionsOf = (result: AppendResult) => result.indexes.map((_, at) => appendedAt(result, at));
     const pieces = new PacedPieces((piece: readonly Uint8Array[]) =>

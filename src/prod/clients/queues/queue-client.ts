@@ -19,7 +19,7 @@ import { addAbortListener, removeAbortListener } from "../../platform/process/ab
 import { checkedHosts, nameServersOn } from "../../platform/process/hosts.ts";
 import type { Turns } from "../../platform/process/turn.ts";
 import { readTls } from "../../platform/tls/tls-files.ts";
-import { appendAll, type EntrySource, type Sized } from "../common/append-all.ts";
+import { type AppendResults, appendAll, type EntrySource, type Sized } from "../common/append-all.ts";
 import { checkedLimits } from "../common/call-options.ts";
 import { type CallLimits, Calls } from "../common/calls.ts";
 import {
@@ -192,7 +192,7 @@ export class QueueClient {
     topic: string,
     jobs: EntrySource<Uint8Array | string | NewJob>,
     options?: CallOptions,
-  ): AsyncGenerator<SentJob, void, undefined> {
+  ): AppendResults<SentJob> {
     const limits = this.limits(options);
     argument(() => [checkedTopic(topic), checkedSource(jobs)]);
     const pieces = new PacedPieces(async (piece: readonly (CheckedJob & Sized)[]) => {

@@ -18,7 +18,7 @@ import { HostRandom } from "../../platform/ports/random.ts";
 import { checkedHosts, namespaceOn, thisMachineOnly } from "../../platform/process/hosts.ts";
 import { promisedTask } from "../../platform/process/promised.ts";
 import { contextOf } from "../../platform/tls/tls-context.ts";
-import { appendAll, type EntrySource } from "../common/append-all.ts";
+import { type AppendResults, appendAll, type EntrySource } from "../common/append-all.ts";
 import { appendInOrder, type OrderedAppender } from "../common/append-in-order.ts";
 import { checkedLimits } from "../common/call-options.ts";
 import { type CallLimits, Calls, type RunningCall } from "../common/calls.ts";
@@ -207,7 +207,7 @@ export class StreamClient {
     stream: string,
     records: EntrySource<Uint8Array | string>,
     options?: CallOptions,
-  ): AsyncGenerator<Dlsn, void, undefined> {
+  ): AppendResults<Dlsn> {
     checkName(stream);
     const given = copyOptions(options);
     const appender: OrderedAppender<Dlsn> = {

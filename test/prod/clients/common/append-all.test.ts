@@ -52,6 +52,15 @@ describe("appending all entries of an iterable", () => {
     expect(Math.max(...log.batches.map(({ length }) => length))).to.equal(batchEntriesMax);
   });
 
+  it("stores the whole source if it is awaited instead, and returns the positions or the error", async () => {
+    const log = new Log();
+    const results = log.all(texts);
+    expect((await results).map(({ index }) => index)).to.deep.equal(texts.map((_, at) => at));
+    expect(await results).to.have.length(texts.length);
+    expect(log.batches.flat()).to.deep.equal(texts);
+    expect(await log.all(["valid", ""]).then(undefined, ({ code }) => code)).to.equal("bad-configuration");
+  });
+
   it("fits its batches to the speed of the log", async () => {
     let [now, bytesPerMs] = [0, 10_000];
     const tookMs: number[] = [];
