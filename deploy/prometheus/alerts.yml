@@ -339,14 +339,14 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: 'Unfinished messages of {{ $labels.topic }} take much space beyond the retention time.'
+          summary: 'Unfinished messages of {{ or $labels.topic "a topic" }} take much space beyond the retention time.'
           description: Run "quorumlog status", which names the group and the remedy.
       - alert: QuorumlogUnfinishedMessagesExpire
         expr: max by (job, consumer_group, topic) (quorumlog_broker_expiring_messages) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'A retention limit will soon delete {{ $value }} unfinished messages of {{ $labels.topic }}.'
+          summary: 'A retention limit will soon delete {{ $value }} unfinished messages of {{ or $labels.topic "a topic" }}.'
           description: Start or add consumers, or raise or remove fileReservedTime and retentionBytes.
       - alert: QuorumlogUnfinishedMessagesExpired
         expr: >-
@@ -355,7 +355,7 @@ groups:
           == max by (job, consumer_group, topic) (max_over_time(quorumlog_broker_expired_messages[1h] offset 1h))
         labels: { severity: critical }
         annotations:
-          summary: 'A retention limit has deleted unfinished messages of {{ $labels.topic }}, {{ $value }} so far.'
+          summary: 'A retention limit has deleted unfinished messages of {{ or $labels.topic "a topic" }}, {{ $value }} so far.'
           description: Without fileReservedTime and retentionBytes, unfinished messages never expire.
       - alert: QuorumlogTransactionsDiscarded
         expr: increase(quorumlog_broker_discarded_transactions_total[10m]) > 0
@@ -374,21 +374,21 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.consumer_group }} falls further behind on {{ $labels.topic }}.'
+          summary: '{{ or $labels.consumer_group "A consumer group" }} falls further behind on {{ or $labels.topic "a topic" }}.'
           description: Start or add consumers.
       - alert: QuorumlogConsumerGroupStopped
-        expr: max by (job, consumer_group, topic) (quorumlog_broker_consumer_stopped) == 1
+        expr: max by (job, consumer_group, topic) (quorumlog_broker_consumer_stopped) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.consumer_group }} gets no new messages of {{ $labels.topic }}, because too many are unacknowledged.'
+          summary: '{{ or $labels.consumer_group "A consumer group" }} gets no new messages of {{ or $labels.topic "a topic" }}, because too many are unacknowledged.'
           description: Fix the consumers that fail, or raise maxUnacknowledgedMessages.
       - alert: QuorumlogDeadLetters
         expr: sum by (job, consumer_group) (quorumlog_broker_dead_letters) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.consumer_group }} has {{ $value }} dead letters.'
+          summary: '{{ or $labels.consumer_group "A consumer group" }} has {{ $value }} dead letters.'
           description: >-
             List them with "quorumlog topic dead-letters", fix the cause, and run "quorumlog topic replay".
       - alert: QuorumlogBrokerProxyErrors

@@ -1,5 +1,6 @@
 # Scrapes the cluster of compose.yaml. For your own, replace the targets and keep the names of the jobs.
 # For a server with TLS, add "scheme: https" and "tls_config: { ca_file: ca.pem }" to its job.
+# To get the metrics of each topic and consumer group, also set cert_file and key_file to a certificate with the role read.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

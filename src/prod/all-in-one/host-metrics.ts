@@ -1,3 +1,4 @@
+import { type Audience, metricsFor } from "../runtime/metrics/audience.ts";
 import { MetricRegistry } from "../runtime/metrics/metric-registry.ts";
 import type { ProcessMetrics } from "../runtime/metrics/process-metrics.ts";
 
@@ -10,6 +11,7 @@ const isOfProcess = (name: string): boolean => /^(process_|quorumlog_(build_info
 export async function mergedMetrics(
   own: ProcessMetrics,
   servers: ReadonlyMap<string, ProcessMetrics>,
+  audience: Audience,
 ): Promise<string> {
   const merged = new Map<string, Collected>();
   for (const metric of await own.registry.getMetricsAsJSON())
@@ -24,5 +26,5 @@ export async function mergedMetrics(
   const page = new MetricRegistry();
   for (const [name, metric] of merged)
     page.registerMetric({ name, get: () => metric } as unknown as Registered);
-  return await page.metrics();
+  return await metricsFor(audience, page).metrics();
 }

@@ -13,7 +13,7 @@ import type { Role } from "../platform/process/roles.ts";
 import { version } from "../platform/process/version.ts";
 import { type Authorise, authoriseByRole } from "../platform/tls/tls-identity.ts";
 import { checkOwnHost } from "../platform/wire/own-host.ts";
-import { HttpServer } from "../runtime/lifecycle/http.ts";
+import { HttpServer, type Pages } from "../runtime/lifecycle/http.ts";
 import { StartupWait } from "../runtime/lifecycle/startup-wait.ts";
 import { ProcessMetrics } from "../runtime/metrics/process-metrics.ts";
 import { type Embedded, embed } from "../servers/one-machine/embedded-server.ts";
@@ -141,9 +141,9 @@ export class HostProcess {
     const { tls } = readAccess(credentialsOf(config, nodeIdOf("log", config.self)));
     const metrics = new ProcessMetrics({ version, tls });
     metrics.start();
-    const pages = {
+    const pages: Pages = {
       notReady: () => this.notReady(),
-      metrics: () => mergedMetrics(metrics, this.metrics),
+      metrics: (audience) => mergedMetrics(metrics, this.metrics, audience),
       isStarved: () => [...this.members.values()].some(({ monitor }) => monitor.isStarved()),
     };
     const http = new HttpServer(pages, isLoopback(host) ? undefined : tls);

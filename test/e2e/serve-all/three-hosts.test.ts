@@ -76,6 +76,17 @@ describe("e2e: quorumlog serve all on three machines, with TLS", function () {
     await load.check();
   });
 
+  it("shows the names of topics and consumer groups only to a certificate", async () => {
+    const pages = hosts.map((name) => `https://${name}:41911/metrics`).join(" ");
+    const scrape = `curl -sSf --cacert certs/ca.pem ${pages}`;
+    const reader = "--cert certs/client-reader.pem --key certs/client-reader-key.pem";
+    const lag = "^quorumlog_broker_consumer_lag{";
+    // The check of the load has created a consumer group.
+    await machines.until(`${scrape} ${reader} | grep '${lag}consumer_group=' > named.txt`);
+    await machines.until(`${scrape} > anonymous.txt && grep -q '${lag}' anonymous.txt`);
+    expect(await type("grep ^quorumlog_broker anonymous.txt")).not.to.match(/consumer_group=|topic=/);
+  });
+
   it("restores its backup on an empty machine", async () => {
     await type("quorumlog backup --data data-b --to backup && kill -9 $pid_a $pid_b $pid_c");
     await type("quorumlog restore --from backup --data restored && export QUORUMLOG_HOSTS=a");

@@ -139,7 +139,7 @@ export function addressOf(socket: net.Socket): string {
   return `${socket.remoteAddress}:${socket.remotePort}`;
 }
 
-function presentedBy(socket: TLSSocket): Presented {
+export function presentedBy(socket: TLSSocket): Presented {
   // Null if the socket is already destroyed.
   const certificate = socket.getPeerCertificate() ?? {};
   const { subject } = certificate as Partial<typeof certificate>;

@@ -1,23 +1,28 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type * as net from "node:net";
+import type { TLSSocket } from "node:tls";
 import { LogError } from "../../../core/base/errors.ts";
 import { joinAddress } from "../../platform/process/address.ts";
 import { descriptorsKept } from "../../platform/process/descriptors.ts";
 import { createHttpServer } from "../../platform/process/http-server.ts";
 import { descriptorsMax } from "../../platform/process/platform.ts";
+import { clientRefusal } from "../../platform/tls/access-control.ts";
+import { closeWhenDistrusted } from "../../platform/tls/distrust.ts";
 import { createHttpsServer } from "../../platform/tls/https-server.ts";
+import { presentedBy } from "../../platform/tls/tls-acceptor.ts";
 import type { TlsMaterial } from "../../platform/tls/tls-files.ts";
 import { bindHost } from "../../platform/wire/own-host.ts";
+import type { Audience } from "../metrics/audience.ts";
 
 /** The data behind the HTTP endpoints. */
 export interface Pages {
   /** Why the node is not ready; empty if it is. */
   notReady(): readonly string[];
-  metrics(): Promise<string>;
+  metrics(audience: Audience): Promise<string>;
   /** Whether the process is out of file descriptors, apart from a small reserve. */
   isStarved?(): boolean;
   /** Human-readable metrics, at `/metrics?pretty=true`. */
-  metricsByName?(): Promise<object>;
+  metricsByName?(audience: Audience): Promise<object>;
 }
 
 export interface HttpAddress {
@@ -47,13 +52,17 @@ const text = "text/plain; charset=utf-8";
 export class HttpServer {
   private readonly server: Server;
   private readonly pages: Pages;
+  private readonly isSecure: boolean;
+  /** The connections whose certificate has the role `read`. */
+  private readonly readers = new WeakSet<net.Socket>();
   /** In order of arrival. */
   private readonly sockets = new Set<net.Socket>();
   private readonly socketsMax = Math.min(connectionsMax, descriptorsKept(descriptorsMax()));
 
-  /** @param tls enables HTTPS. No client certificate is required, because the endpoints expose no entries. */
+  /** @param tls enables HTTPS. A client certificate is optional, because probes have none. */
   constructor(pages: Pages, tls?: TlsMaterial) {
     this.pages = pages;
+    this.isSecure = tls !== undefined;
     const options = {
       maxHeaderSize: headerBytesMax,
       headersTimeout: headersMsMax,
@@ -66,11 +75,24 @@ export class HttpServer {
         respond(response, { status: 500, body: `${error.message}\n` }),
       );
     };
-    this.server =
-      tls === undefined
-        ? createHttpServer(options, serve)
-        : createHttpsServer(tls, { ...options, handshakeTimeout: headersMsMax }, serve);
+    if (tls === undefined) this.server = createHttpServer(options, serve);
+    else {
+      const handshake = { handshakeTimeout: headersMsMax, requestCert: true, rejectUnauthorized: false };
+      this.server = createHttpsServer(tls, { ...options, ...handshake }, serve);
+      this.server.prependListener("secureConnection", (socket: TLSSocket) => this.identify(socket, tls));
+    }
     this.server.on("connection", (socket: net.Socket) => this.admit(socket));
+  }
+
+  private identify(socket: TLSSocket, tls: TlsMaterial): void {
+    if (clientRefusal(presentedBy(socket).identity, true, "read") !== undefined) return;
+    this.readers.add(socket);
+    closeWhenDistrusted(tls, socket);
+  }
+
+  /** A port without TLS is on loopback, or belongs to a server that trusts its network. */
+  private audienceOf({ socket }: IncomingMessage): Audience {
+    return !this.isSecure || this.readers.has(socket) ? "reader" : "anyone";
   }
 
   /** At the limit, closes the oldest connection, so that stalled clients cannot block a new request. */
@@ -112,16 +134,16 @@ export class HttpServer {
     if (url.length > urlBytesMax) respond(response, { status: 414, body: "URI too long\n" });
     else if (request.method !== "GET" && request.method !== "HEAD")
       respond(response, { status: 405, body: "only GET and HEAD are allowed\n", allow: "GET, HEAD" });
-    else respond(response, await this.page(url));
+    else respond(response, await this.page(url, this.audienceOf(request)));
   }
 
-  private async page(url: string): Promise<HttpResponse> {
+  private async page(url: string, audience: Audience): Promise<HttpResponse> {
     const [path, query] = url.split("?", 2);
     const byName = this.pages.metricsByName;
     if (path === "/metrics" && query === "pretty=true" && byName !== undefined)
       return {
         status: 200,
-        body: `${JSON.stringify(await byName(), undefined, 2)}\n`,
+        body: `${JSON.stringify(await byName(audience), undefined, 2)}\n`,
         type: "application/json",
       };
     switch (path) {
@@ -137,7 +159,7 @@ export class HttpServer {
       case "/metrics":
         return {
           status: 200,
-          body: await this.pages.metrics(),
+          body: await this.pages.metrics(audience),
           type: "text/plain; version=0.0.4; charset=utf-8",
         };
       default:

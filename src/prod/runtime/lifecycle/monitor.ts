@@ -16,7 +16,7 @@ import type { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { ownReport } from "../status/own-report.ts";
 import type { NotReadyCode, NotReadyReason, ServiceFacts } from "../status/report.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
-import { HttpServer } from "./http.ts";
+import { HttpServer, type Pages } from "./http.ts";
 import { OverloadWatch } from "./overload-watch.ts";
 import { StartupWait } from "./startup-wait.ts";
 
@@ -152,10 +152,10 @@ export class Monitor {
     const metrics = await this.options.metrics();
     this.metrics = metrics;
     metrics.start(this.tasks);
-    const pages = {
+    const pages: Pages = {
       notReady: () => this.notReady(),
-      metrics: () => metrics.registry.metrics(),
-      metricsByName: () => metrics.byName(),
+      metrics: (audience) => metrics.page(audience),
+      metricsByName: (audience) => metrics.byName(audience),
       isStarved: this.isStarved,
     };
     this.http = new HttpServer(pages, this.tls);

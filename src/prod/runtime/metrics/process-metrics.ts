@@ -5,6 +5,7 @@ import { commit } from "../../platform/process/commit.ts";
 import { descriptorDirectory, descriptorsMax } from "../../platform/process/platform.ts";
 import { latest } from "../../platform/process/watched-files.ts";
 import { expiryOf, type TlsMaterial } from "../../platform/tls/tls-files.ts";
+import { type Audience, metricsFor } from "./audience.ts";
 import { LoopDelay } from "./loop-delay.ts";
 import { MetricRegistry } from "./metric-registry.ts";
 
@@ -57,9 +58,14 @@ export class ProcessMetrics {
     this.loop?.close();
   }
 
+  /** The metrics in Prometheus's text format. */
+  page(audience: Audience): Promise<string> {
+    return metricsFor(audience, this.registry).metrics();
+  }
+
   /** The metrics by name, in a human-readable form. */
-  async byName(): Promise<object> {
-    const metrics = await this.registry.getMetricsAsJSON();
+  async byName(audience: Audience): Promise<object> {
+    const metrics = await metricsFor(audience, this.registry).getMetricsAsJSON();
     return Object.fromEntries(
       metrics.map(({ name, values }) => [
         name,

@@ -1,5 +1,6 @@
 import * as https from "node:https";
 import * as net from "node:net";
+import { text as textOf } from "node:stream/consumers";
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { emptyLogEnd, encodeEntries } from "#core/base/entry";
@@ -12,7 +13,7 @@ import { Metrics } from "#prod/runtime/metrics/metrics";
 import { freePort } from "../../../support/free-ports.ts";
 import { metricsOfManual, metricsOfPage } from "../../../support/metrics-manual.ts";
 import { needsUnix } from "../../../support/skip.ts";
-import { Authority } from "../../support/authority.ts";
+import { Authority, past, yesterday } from "../../support/authority.ts";
 
 const at = { node: nodeId("n0"), group: groupId("g") };
 
@@ -232,5 +233,56 @@ describe("health and metrics over HTTP", () => {
     const plain = await fetch(`http://127.0.0.1:${port}/ping`).catch(() => undefined);
     expect(plain?.status).to.not.equal(200);
     secure.close();
+  });
+
+  it("shows the names of topics and consumer groups over HTTPS only to a certificate that may read", async () => {
+    const authority = new Authority();
+    const own = metricsOf();
+    own.registry.collect("quorumlog_broker_consumer_messages", (add) => {
+      add(2, { consumer_group: "secret-group", topic: "secret-a", state: "waiting" });
+      add(3, { consumer_group: "secret-group", topic: "secret-b", state: "waiting" });
+      add(7, { consumer_group: "secret-group", topic: "secret-b", state: "retrying" });
+    });
+    for (const event of events) own.emit(event);
+    const secure = new HttpServer(
+      {
+        notReady: () => [],
+        metrics: (audience) => own.page(audience),
+        metricsByName: (audience) => own.byName(audience),
+      },
+      authority.material(authority.node("n1")),
+    );
+    const port = await freePort();
+    await secure.listen({ host: "127.0.0.1", port });
+    const read = (path: string, holder?: { certificate: string; key: string }): Promise<string> =>
+      new Promise((resolve, reject) => {
+        const tls = { ca: authority.certificate, cert: holder?.certificate, key: holder?.key };
+        https
+          .get({ host: "127.0.0.1", port, path, agent: false, ...tls }, (answer) => resolve(textOf(answer)))
+          .on("error", reject);
+      });
+    const raftLines = (page: string): string[] =>
+      page.split("\n").filter((line) => line.includes('group="g"'));
+    try {
+      const full = await read("/metrics", authority.client("read"));
+      expect(full).to.include('{consumer_group="secret-group",topic="secret-a",state="waiting"} 2');
+      expect(await read("/metrics?pretty=true", authority.node("n2"))).to.include("secret-a");
+      const expired = authority.client("read", { notBefore: past, notAfter: yesterday });
+      for (const holder of [
+        undefined,
+        authority.client("guest"),
+        new Authority("other").client("admin"),
+        expired,
+      ]) {
+        const page = await read("/metrics", holder);
+        expect(page + (await read("/metrics?pretty=true", holder))).not.to.include("secret");
+        expect(page).to.include('quorumlog_broker_consumer_messages{state="waiting"} 5');
+        expect(raftLines(page)).to.deep.equal(raftLines(full));
+        expect(await read("/healthz", holder)).to.equal("ok\n");
+      }
+    } finally {
+      secure.close();
+      own.close();
+    }
   });
 });
