@@ -11,6 +11,7 @@ import { connectAsSuper, readAllZnodes, superLine } from "./support/znodes.ts";
 /** The files of a server of ZooKeeper 3.9.3, and what its last client saw. */
 const source = path.join(projectRoot, "test/golden/zookeeper-files");
 const seen = JSON.parse(fs.readFileSync(path.join(source, "client.json"), "utf8"));
+const importing = ["import", "zookeeper", "--from", source];
 const session = { sessionId: BigInt(seen.session), passwd: Buffer.from(seen.password, "hex") };
 
 describe("e2e: quorumlog import zookeeper", function () {
@@ -25,7 +26,15 @@ describe("e2e: quorumlog import zookeeper", function () {
     const to = path.join(ensemble.root, "imported");
     // What a killed import leaves behind.
     fs.mkdirSync(path.join(to, "import.unfinished/server.1/quorumlog/metadata"), { recursive: true });
-    const run = await quorumlog(["import", "zookeeper", "--from", source, "--to", to, "--servers", "3,1,2"]);
+    const run = await quorumlog([
+      ...importing,
+      "--to",
+      to,
+      "--servers",
+      "3,1,2",
+      "--last-zxid",
+      `0x${BigInt(seen.zxid).toString(16)}`,
+    ]);
     expect(run.code, run.stderr).to.equal(0);
     expect(run.stdout.toString()).to.match(/digest +matches/);
     expect(fs.readdirSync(to)).to.deep.equal(["server.1", "server.2", "server.3"]);
@@ -51,18 +60,25 @@ describe("e2e: quorumlog import zookeeper", function () {
 
   it("accepts the id 0, as server.N lines do", async () => {
     const to = path.join(ensemble.root, "zero");
-    const run = await quorumlog(["import", "zookeeper", "--from", source, "--to", to, "--servers", "0"]);
+    const run = await quorumlog([...importing, "--to", to, "--servers", "0", "--last-zxid", "unknown"]);
     expect(run.code, run.stderr).to.equal(0);
     expect(fs.readFileSync(path.join(to, "myid"), "utf8")).to.equal("0\n");
   });
 
+  it("imports nothing without the zxid that ZooKeeper reported, or from files that lack it", async () => {
+    const to = path.join(ensemble.root, "refused");
+    const unchecked = await quorumlog([...importing, "--to", to]);
+    expect(`${unchecked.code} ${unchecked.stderr}`).to.match(/^64 .*--last-zxid unknown/s);
+    const later = `0x${(BigInt(seen.zxid) + 1n).toString(16)}`;
+    const behind = await quorumlog([...importing, "--to", to, "--last-zxid", later]);
+    expect(`${behind.code} ${behind.stderr}`).to.match(/^78 .*the files lack it/s);
+    expect(fs.existsSync(path.join(to, "myid"))).to.equal(false);
+  });
+
   it("reports invalid arguments and a missing source", async () => {
     const wrongIds = ["1,1", "256", "1,", "1,2,3,4,5,6,7,8"].map((ids) => ["--to", "x", "--servers", ids]);
-    for (const args of [[], ["--to", ""], ...wrongIds])
-      expect(
-        (await quorumlog(["import", "zookeeper", "--from", source, ...args])).code,
-        args.join(),
-      ).to.equal(64);
+    for (const args of [[], ["--to", ""], ["--dry-run", "--last-zxid", "12"], ...wrongIds])
+      expect((await quorumlog([...importing, ...args])).code, args.join()).to.equal(64);
     const run = await quorumlog([
       "import",
       "zookeeper",

@@ -13,8 +13,9 @@ import { summaryText } from "./summary.ts";
 
 const name = "quorumlog import zookeeper";
 const closing = `
-Stop every ZooKeeper server first. From an ensemble, import the server with the highest epoch and then the highest zxid, which
---dry-run shows. The import keeps data, versions, zxids, times, ACLs, sequence counters and sessions. It never changes the source.
+Note the Zxid that "srvr" reports, and stop every ZooKeeper server. From an ensemble, import the server with the highest epoch and
+then the highest zxid, which --dry-run shows. The import keeps data, versions, zxids, times, ACLs, sequence counters and sessions.
+It never changes the source.
 
 For one server, --to becomes its dataDir. For several, --to receives a directory server.N for each: move it to that server.
 
@@ -26,6 +27,7 @@ interface Values {
   readonly fromLog?: string;
   readonly to?: string;
   readonly servers?: readonly number[];
+  readonly lastZxid?: number | "unknown";
   readonly dryRun?: boolean;
   readonly snapshotOnly?: boolean;
   readonly logsOnly?: boolean;
@@ -43,6 +45,7 @@ export function importProgram(finish: Finish = () => undefined): Command {
     .option("--from-log <directory>", "ZooKeeper's dataLogDir, if it has one", directory)
     .option("--to <directory>", "a new or empty directory for the result", directory)
     .option("--servers <ids>", "the N of each voter's server.N line, such as 1,2,3 (default: 1)", serverIds)
+    .option("--last-zxid <zxid>", 'the Zxid that "srvr" reported before the stop, or "unknown"', reportedZxid)
     .option("--dry-run", "verify and describe the source, and write nothing")
     .option("--snapshot-only", "accept a snapshot without its transaction logs")
     .option("--logs-only", "accept an ensemble's transaction logs without a snapshot")
@@ -52,6 +55,11 @@ export function importProgram(finish: Finish = () => undefined): Command {
     .action(async (values: Values, command: Command) => {
       if (values.to === undefined && values.dryRun !== true)
         command.error("error: give --to <directory>, or --dry-run");
+      if (values.lastZxid === undefined && values.dryRun !== true)
+        command.error(
+          'error: give --last-zxid, with the Zxid that "srvr" reported before ZooKeeper stopped. The files cannot show that ' +
+            'their newest transactions are missing. To accept that risk, give "--last-zxid unknown"',
+        );
       finish(await run(values));
     });
   return program;
@@ -75,8 +83,14 @@ function serverIds(text: string): readonly number[] {
   );
 }
 
+function reportedZxid(text: string): number | "unknown" {
+  if (text === "unknown") return text;
+  if (/^0x[\da-f]+$/i.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  throw new InvalidArgumentError('Allowed: a hexadecimal zxid such as 0x2000001a4, or "unknown".');
+}
+
 async function run(values: Values): Promise<number> {
-  const { from, fromLog = from, to, servers } = values;
+  const { from, fromLog = from, to, servers, lastZxid } = values;
   const {
     dryRun = false,
     snapshotOnly = false,
@@ -100,6 +114,7 @@ async function run(values: Values): Promise<number> {
       snapshotOnly,
       logsOnly,
       ignoreDigest,
+      reportedZxid: lastZxid === "unknown" ? undefined : lastZxid,
       progress,
     };
     const summary = await importZookeeper(options).finally(() => line.stop());

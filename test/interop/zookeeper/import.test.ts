@@ -79,6 +79,7 @@ describe("the import of Apache ZooKeeper's files @slow", function () {
       await running?.stop();
 
       const to = path.join(root, "ours", servers === 1 ? "1" : "");
+      source.push("--last-zxid", `0x${probe.zxid.toString(16)}`);
       const run = await quorumlog([...source, "--to", to, "--servers", servers === 1 ? "1" : "1,2,3"]);
       expect(run.code, run.stderr).to.equal(0);
       const summary = JSON.parse(run.stdout.toString());

@@ -17,6 +17,8 @@ export interface ReadOptions {
   readonly logsOnly?: boolean;
   /** A digest that differs is only a warning. */
   readonly ignoreDigest: boolean;
+  /** A zxid that ZooKeeper reported. Nothing in the files shows that the newest log was deleted or truncated. */
+  readonly reportedZxid?: number | undefined;
   readonly progress: Progress;
 }
 
@@ -58,6 +60,7 @@ export async function readApacheState(files: ApacheFiles, options: ReadOptions):
   if (logEnd < (snapshot?.zxid ?? 0) && files.epoch === undefined && !snapshotOnly)
     throw corrupt(`${ends}. Check --from-log, or use --snapshot-only if there are no later logs`);
   replay.checkComplete();
+  if (options.reportedZxid !== undefined) checkReached(options.reportedZxid, replay, files);
   const digest = await compareDigest(replay, progress);
   if (digest === "differs") {
     const text = `the tree at ${zxidText(replay.zxid)} does not match the digest that ZooKeeper recorded`;
@@ -78,6 +81,16 @@ export async function readApacheState(files: ApacheFiles, options: ReadOptions):
     );
   const state = replay.finish(Math.max(files.epoch ?? 0, epochOf(newest)));
   return { state, snapshot: snapshot?.path ?? null, transactions, lastZxid, digest, warnings };
+}
+
+function checkReached(reported: number, replay: TransactionReplay, { epoch = 0 }: ApacheFiles): void {
+  // After an election, ZooKeeper reports the start of the epoch, which is not a transaction.
+  const isEpochStart = reported === startOfEpoch(epochOf(reported));
+  if (isEpochStart ? epochOf(reported) <= epoch : replay.includes(reported)) return;
+  throw corrupt(
+    `ZooKeeper reported the zxid ${zxidText(reported)}, but the files lack it, and end at ${zxidText(replay.zxid)}. ` +
+      "A transaction log is missing or truncated, or this server was behind",
+  );
 }
 
 interface Start {

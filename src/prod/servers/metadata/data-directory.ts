@@ -60,7 +60,7 @@ export function refuseUnaccountedData({
     if (found !== undefined)
       throw refusal(
         `${found} has data of Apache ZooKeeper, which this server does not read`,
-        `To keep that data, run "quorumlog import zookeeper --from ${dataDir}${fromLog} --to NEW_DIRECTORY". ` +
+        `To keep that data, run "quorumlog import zookeeper --from ${dataDir}${fromLog} --to NEW_DIRECTORY --last-zxid ZXID". ` +
           "Then set dataDir to the new directory",
       );
     const unfinished = path.join(directory, unfinishedImport);

@@ -158,6 +158,25 @@ describe("importZookeeper", () => {
       expect(fs.readdirSync(to)).to.deep.equal([]);
     });
 
+  for (const [name, lose] of [
+    ["deleted", () => remove("snapshot.14", "log.15")],
+    ["truncated", () => fs.truncateSync(inner("log.15"), fs.statSync(inner("log.15")).size - 20)],
+  ] as const)
+    it(`notices by the zxid that ZooKeeper reported that the newest log was ${name}`, async () => {
+      expect(await run({ reportedZxid: 0x1e })).to.include({ lastZxid: "0x1e" });
+      lose();
+      expect((await run()).lastZxid, "the files alone look complete").not.to.equal("0x1e");
+      expect(await refusal({ reportedZxid: 0x1e })).to.match(/^damaged: .*0x1e, but the files lack it/);
+      expect(fs.readdirSync(to)).to.deep.equal([]);
+    });
+
+  it("accepts the start of an epoch as the reported zxid, if the server has joined that epoch", async () => {
+    fs.writeFileSync(inner("currentEpoch"), "3");
+    expect(await run({ reportedZxid: 0x3_0000_0000 })).to.include({ lastZxid: "0x1e" });
+    for (const reportedZxid of [0x1f, 0x3_0000_0001, 0x4_0000_0000])
+      expect(await refusal({ reportedZxid, servers: [1] })).to.include("the files lack it");
+  });
+
   it("reads an ensemble's logs that have neither a snapshot nor a digest only on request", async () => {
     remove("snapshot.0", "snapshot.a", "snapshot.14");
     fs.writeFileSync(inner("currentEpoch"), "3");
