@@ -8,7 +8,9 @@ import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
 import { noOutcome } from "../commitlog/application.ts";
 import { commandsMax } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
+import { asDelivered } from "./import/apache-import.ts";
 import { responseCodes } from "./protocol/codes.ts";
+import { decodeMessage, encodeMessage } from "./protocol/message.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "./protocol/remoting-server.ts";
 import { barrier, messageOf } from "./state/entries.ts";
 
@@ -133,6 +135,11 @@ export class BrokerLog {
   /** Whether a message is in the legacy master's files. */
   isLegacy(commitLogOffset: number): boolean {
     return commitLogOffset < this.firstCommitLogOffset;
+  }
+
+  /** A delayed or half message in its own topic. A legacy master has stored it in a system topic. */
+  unwrap(commitLogOffset: number, stored: Uint8Array): Uint8Array {
+    return this.isLegacy(commitLogOffset) ? encodeMessage(asDelivered(decodeMessage(stored))) : stored;
   }
 
   /**

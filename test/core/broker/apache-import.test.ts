@@ -2,8 +2,10 @@ import { expect } from "chai";
 import { second } from "#core/base/units";
 import { requests } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
+import { proxyProducerGroup } from "#core/broker/transactions/half-messages";
 import { OldMaster, topicsOf } from "./support/old-master.ts";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
+import { bytesOfJson } from "./support/remoting-peer.ts";
 
 /** The start time of the broker in these tests, in milliseconds. */
 const now = 1_700_000_000_000;
@@ -117,8 +119,92 @@ describe("a broker group that takes over from an old master", () => {
       "made after the copy 3",
     ]);
     expect(names({}), "no file").to.deep.equal(["deleted 1", "made after the copy 3"]);
-    expect(master.leave().undecided).to.equal(1);
+    expect(master.leave().unidentified).to.equal(1);
   });
+
+  it("imports topics and groups whose names only resemble RocketMQ's own", () => {
+    const master = new OldMaster();
+    for (const topic of ["ORDER_REPLY_TOPIC", "main_REPLY_TOPIC"]) master.store(topic, "reply");
+    const topicConfigTable = { main: { perm: 7 }, main_REPLY_TOPIC: {}, ORDER: {}, ORDER_REPLY_TOPIC: {} };
+    const subscriptionGroupTable = { SCHEDULE_JOBS: {}, SCHEDULE_CONSUMER: {} };
+    const imported = master.leave({
+      topics: { topicConfigTable },
+      subscriptionGroup: { subscriptionGroupTable },
+    });
+    expect(imported.topics.map(({ name }) => name)).to.deep.equal([
+      "%RETRY%SCHEDULE_JOBS",
+      "ORDER",
+      "ORDER_REPLY_TOPIC",
+    ]);
+    expect(new InProcessBroker(master.log, imported).pull("ORDER_REPLY_TOPIC").map(textOf)).to.deep.equal([
+      "reply",
+    ]);
+  });
+
+  const storeHalf = (master: OldMaster, id: string, more = {}): number =>
+    master.store("RMQ_SYS_TRANS_HALF_TOPIC", id, {
+      properties: {
+        UNIQ_KEY: id,
+        PGROUP: "payers",
+        TRAN_MSG: "true",
+        REAL_TOPIC: "t",
+        REAL_QID: "0",
+        ...more,
+      },
+    });
+
+  it("takes over each undecided transaction once, and none that was decided or discarded", () => {
+    const master = new OldMaster();
+    for (const id of ["discarded", "decided", "checked", "decided", "committed"]) storeHalf(master, id);
+    const latest = storeHalf(master, "checked");
+    storeHalf(master, "of a deleted topic", { REAL_TOPIC: "gone" });
+    master.store("RMQ_SYS_TRANS_OP_HALF_TOPIC", "1,");
+    master.store("t", "committed", { properties: { UNIQ_KEY: "committed" }, sysFlag: 8 });
+    const consumerOffset = { offsetTable: { "RMQ_SYS_TRANS_HALF_TOPIC@CID_RMQ_SYS_TRANS": { 0: 1 } } };
+    const { transactions } = master.leave({ topics: topicsOf(2_000, "t"), consumerOffset });
+    expect(transactions.map(({ id, commitLogOffset }) => [id, commitLogOffset])).to.deep.equal([
+      ["checked", latest],
+    ]);
+  });
+
+  for (const isExpired of [false, true])
+    it(`asks the producers about undecided transactions, ${isExpired ? "after" : "before"} the old files expire`, () => {
+      const master = new OldMaster();
+      storeHalf(master, "a");
+      storeHalf(master, "b");
+      const grpc = storeHalf(master, "c", { PGROUP: "t", __BORNHOST: "10.0.0.2" });
+      const broker = new InProcessBroker(master.log, master.leave());
+      broker.state.forgotten = () => master.messages.clear();
+      if (isExpired) master.kept = master.end;
+      broker.clock.pass(5 * second);
+      expect(master.messages.size).to.equal(isExpired ? 0 : 3);
+      broker.restart();
+      expect(broker.pull("t")).to.deep.equal([]);
+      const poll = broker.peer.post(requests.pollTransactionChecks, { topic: "t", pollTime: "10000" });
+      broker.ask(
+        requests.heartBeat,
+        {},
+        bytesOfJson({ clientID: "c", producerDataSet: [{ groupName: "payers" }] }),
+      );
+      for (let step = 0; step < 12; step++) broker.clock.pass(second / 4);
+      const checks = broker.peer.requests.splice(0);
+      const asked = [...checks, broker.peer.answers.get(poll)].flatMap(({ body }) => decodeMessages(body));
+      expect(asked.map((half) => `${half.topic} ${textOf(half)}`)).to.deep.equal(["t a", "t b", "t c"]);
+      const ends = [
+        { ...checks[0].fields, producerGroup: "payers", commitOrRollback: "8" },
+        { ...checks[1].fields, producerGroup: "payers", commitOrRollback: "12" },
+        {
+          commitLogOffset: String(grpc),
+          msgId: "c",
+          producerGroup: proxyProducerGroup,
+          commitOrRollback: "8",
+        },
+      ];
+      expect(ends.map((fields) => broker.ask(requests.endTransaction, fields).code)).to.deep.equal([0, 0, 0]);
+      broker.restart();
+      expect(broker.pull("t").map(textOf)).to.deep.equal(["a", "c"]);
+      expect(broker.state.transactions.pending.size).to.equal(0);
+    });
 
   it("imports queues as they are: recreated, with a gap, or without their first messages", () => {
     const master = new OldMaster();

@@ -2,6 +2,7 @@ import { groupShape, type NamedGroup } from "../consume/group-settings.ts";
 import { defaultTopic } from "../protocol/codes.ts";
 import { InvalidRequest } from "../protocol/shapes.ts";
 import type { ConsumerOffset, Topic } from "../state/entries.ts";
+import { discardTopic } from "../state/origins.ts";
 
 /** The names of the files in the `config` folder. */
 export const legacyConfigNames = ["topics", "subscriptionGroup", "consumerOffset", "delayOffset"] as const;
@@ -17,6 +18,8 @@ export interface LegacyConfig {
   /** The groups with valid settings. */
   readonly groupSettings: readonly NamedGroup[];
   readonly offsets: readonly ConsumerOffset[];
+  /** False if their file is missing or corrupt. */
+  readonly hasOffsets: boolean;
   /** For each delay level, the offset of the first undelivered message. */
   readonly delayed: ReadonlyMap<number, number>;
 }
@@ -28,12 +31,12 @@ interface LegacyTopic {
 }
 
 const systemTopics = /^(RMQ_SYS_|rmq_sys_|%SYS%)|^(SCHEDULE_TOPIC_XXXX|SELF_TEST_TOPIC|OFFSET_MOVED_EVENT)$/;
-const moreSystemTopics = /^TRANS_CHECK_MAX_TIME_TOPIC$|_REPLY_TOPIC$/;
-const systemGroups = /^(CID_ONS|CID_RMQ_SYS_|CID_SYS_)|^(SELF_TEST|TOOLS|FILTERSRV|SCHEDULE|DEFAULT)_/;
+const systemGroups =
+  /^(CID_ONS|CID_RMQ_SYS_|CID_SYS_)|^(SELF_TEST_[CP]_GROUP|(TOOLS|FILTERSRV|SCHEDULE|DEFAULT)_CONSUMER)$/;
 
 /** Whether a topic is one of RocketMQ's system topics. */
 export const isSystemTopic = (name: string): boolean =>
-  name === defaultTopic || systemTopics.test(name) || moreSystemTopics.test(name);
+  name === defaultTopic || name === discardTopic || systemTopics.test(name);
 
 /** The entries of the table in an object's `name` property. */
 function entriesOf<T>(from: unknown, name: string): readonly (readonly [string, T])[] {
@@ -84,6 +87,7 @@ export function legacyConfigOf(tables: LegacyTables): LegacyConfig {
         Number.isSafeInteger(offset) && offset >= 0 ? [{ group, topic, queue: Number(queue), offset }] : [],
       );
     }),
+    hasOffsets: tables.consumerOffset !== undefined,
     delayed: new Map(
       entriesOf<number>(tables.delayOffset, "offsetTable").map(([level, offset]) => [Number(level), offset]),
     ),

@@ -7,9 +7,15 @@ import { halfTopic, scheduleTopic, timerTopic } from "../state/origins.ts";
 import { queueKey, queueOfKey } from "../state/queues.ts";
 import { isSystemTopic, type LegacyConfig } from "./apache-config.ts";
 import { type HeldMessage, isPopLog, LegacyPops } from "./apache-pops.ts";
+import {
+  decidedTopic,
+  LegacyTransactions,
+  type UndecidedTransaction,
+  type UndecidedTransactions,
+} from "./apache-transactions.ts";
 
 /** The initial state of a broker group that takes over from a legacy master. */
-export interface ImportedState {
+export interface ImportedState extends UndecidedTransactions {
   readonly topics: readonly Topic[];
   /** By `queueKey`. */
   readonly queues: ReadonlyMap<string, ConsumeQueue>;
@@ -22,8 +28,6 @@ export interface ImportedState {
    * They no longer read those topics.
    */
   readonly givenBack: ReadonlyMap<string, number>;
-  /** The number of half messages whose transactions were never committed or rolled back. */
-  readonly undecided: number;
 }
 
 interface DelayedMessage {
@@ -34,14 +38,12 @@ interface DelayedMessage {
   readonly offset: number;
 }
 
-/** Where RocketMQ records the decisions of transactions. */
-const decidedTopic = "RMQ_SYS_TRANS_OP_HALF_TOPIC";
 /** The largest gap that is tolerated between two offsets of a queue. */
 const gapMax = 1_000_000;
 
-/** A delayed message with the topic and queue that it will be delivered to. */
+/** A delayed or half message with the topic and queue that it will be delivered to. */
 export function asDelivered(message: StoredMessage): StoredMessage {
-  if (message.topic !== scheduleTopic && message.topic !== timerTopic) return message;
+  if (![scheduleTopic, timerTopic, halfTopic].includes(message.topic)) return message;
   const properties = propertiesOf(message.properties);
   const topic = properties.get(propertyNames.realTopic) ?? "";
   return { ...message, topic, queue: Number(properties.get(propertyNames.realQueue)) || 0 };
@@ -53,7 +55,7 @@ export class LegacyImport {
   /** When the first message of each topic was stored. */
   private readonly since = new Map<string, number>();
   private readonly waiting = new Map<string, DelayedMessage>();
-  private readonly half = new Set<string>();
+  private readonly transactions = new LegacyTransactions();
   private readonly pops = new LegacyPops();
   private readonly delayLevelsMs: readonly number[];
 
@@ -70,14 +72,11 @@ export class LegacyImport {
     if (isPopLog(properties.get(propertyNames.realTopic) ?? topic))
       return this.pops.note(message, properties);
     if (topic === scheduleTopic || topic === timerTopic) return this.wait(message, properties);
-    if (topic === halfTopic) return void this.half.add(`${queue}:${queueOffset}`);
-    if (topic === decidedTopic) {
-      for (const offset of new TextDecoder().decode(message.body).split(","))
-        this.half.delete(`${queue}:${offset}`);
-      return;
-    }
+    if (topic === halfTopic) return this.transactions.noteHalf(message, properties);
+    if (topic === decidedTopic) return this.transactions.noteDecisions(message);
     const stage = message.sysFlag & sysFlags.transaction;
     if (isSystemTopic(topic) || (stage !== 0 && stage !== sysFlags.committed)) return;
+    if (stage === sysFlags.committed) this.transactions.noteCommitted(properties);
     if (this.waiting.size > 0) this.waiting.delete(waitingKey(asDelivered(message), properties));
     if (!this.since.has(topic)) this.since.set(topic, message.storedAt);
     const key = queueKey(topic, queue);
@@ -113,7 +112,8 @@ export class LegacyImport {
   }
 
   finish(config: LegacyConfig): ImportedState {
-    const topics = this.topics(config);
+    const undecided = this.transactions.finish(config);
+    const topics = this.topics(config, undecided.transactions);
     const queues = new Map(
       [...this.queues]
         .filter(([key]) => topics.has(queueOfKey(key).topic))
@@ -136,15 +136,21 @@ export class LegacyImport {
     const sorted = [...topics.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const held = this.pops.finish(config).filter(({ topic }) => topics.has(topic));
     const givenBack = pendingRetriesOf(config.groups, queues, offsets);
-    return { topics: sorted, queues, offsets, delayed, held, givenBack, undecided: this.half.size };
+    const transactions = undecided.transactions.filter(({ topic }) => topics.has(topic));
+    return { ...undecided, topics: sorted, queues, offsets, delayed, held, givenBack, transactions };
   }
 
-  private topics({ topics: configured, groups }: LegacyConfig): ReadonlyMap<string, Topic> {
+  private topics(
+    { topics: configured, groups }: LegacyConfig,
+    transactions: readonly UndecidedTransaction[],
+  ): ReadonlyMap<string, Topic> {
     const queueCounts = new Map<string, number>();
-    for (const key of this.queues.keys()) {
-      const { topic, queue } = queueOfKey(key);
+    for (const { topic, queue } of [...[...this.queues.keys()].map(queueOfKey), ...transactions])
       queueCounts.set(topic, Math.max(queueCounts.get(topic) ?? 0, queue + 1));
-    }
+    const since = new Map([
+      ...transactions.map(({ topic, storedAt }) => [topic, storedAt] as const),
+      ...this.since,
+    ]);
     const topics = new Map(configured?.table);
     // Drop the topics that RocketMQ creates automatically, unless they have messages.
     for (const { name, permission } of [...topics.values()]) {
@@ -156,7 +162,10 @@ export class LegacyImport {
     };
     // A topic that the file does not list was deleted, unless the file is older than the topic.
     for (const [topic, queues] of queueCounts)
-      if (configured === undefined || (this.since.get(topic) ?? 0) > configured.changedAt) add(topic, queues);
+      if (configured === undefined || (since.get(topic) ?? 0) > configured.changedAt) add(topic, queues);
+    // RocketMQ creates a topic with its cluster's name, and one for that cluster's replies.
+    for (const { name, permission } of configured?.table.values() ?? [])
+      if ((permission & permissions.inherit) !== 0) topics.delete(`${name}_REPLY_TOPIC`);
     for (const group of groups) add(retryTopicOf(group), 1);
     return topics;
   }

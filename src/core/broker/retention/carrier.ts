@@ -3,9 +3,8 @@ import type { Task } from "../../base/task.ts";
 import { type Micros, second } from "../../base/units.ts";
 import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
-import { asDelivered } from "../import/apache-import.ts";
 import { aboutMessage } from "../objects.ts";
-import { decodeMessage, encodeMessage, withOffsets } from "../protocol/message.ts";
+import { withOffsets } from "../protocol/message.ts";
 import { messageEntry } from "../state/entries.ts";
 import { trimQueues } from "./expiry.ts";
 import { type Owed, OwedMessages } from "./owed-messages.ts";
@@ -194,8 +193,7 @@ export class Carrier {
     // A search by key finds the copy, and needs its place in the queue.
     if (carried.kind === "queued")
       return messageEntry(withOffsets(stored, carried.offset, carried.id), { carries: carried });
-    const isWrapped = carried.kind === "delayed" && log.isLegacy(location);
-    const message = isWrapped ? encodeMessage(asDelivered(decodeMessage(stored))) : stored;
+    const message = carried.kind === "popped" ? stored : log.unwrap(location, stored);
     if (carried.kind !== "popped" && state.deletions.isOrphan(carried.id, message)) return undefined;
     return messageEntry(message, { carries: carried });
   }

@@ -135,7 +135,7 @@ export class ProxyChecks {
         const asked = [...(this.asked.get(offset) ?? []), producer.id];
         this.asked.set(offset, asked.length < 2 * askedMax ? asked : asked.slice(askedMax));
         sent.push(offset);
-        return [withOffsets(half, 0, offset)];
+        return [withOffsets(log.unwrap(offset, half), 0, offset)];
       });
       reply({ body: concatBytes(halves) });
       if (producer.isTransactional) this.received(sent);

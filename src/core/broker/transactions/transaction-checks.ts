@@ -188,7 +188,7 @@ export class TransactionChecks {
 
   /** @returns whether the check was sent, or queued for a proxy. */
   private ask(offset: number, { group, id, topic, checks }: Pending, half: Uint8Array): boolean {
-    const { clients, address, name, events, state } = this.context;
+    const { clients, address, name, events, state, log } = this.context;
     if (!state.transactions.pending.has(String(offset))) return false;
     events?.emit({ action: "checks back", about: [aboutMessage(offset)], values: { checks } });
     if (group === proxyProducerGroup) {
@@ -204,7 +204,11 @@ export class TransactionChecks {
       msgId: id,
       transactionId: id,
     };
-    const request = { code: requests.checkTransaction, fields, body: readable(half, 0, offset) };
+    const request = {
+      code: requests.checkTransaction,
+      fields,
+      body: readable(log.unwrap(offset, half), 0, offset),
+    };
     // Each check starts with the next producer, because one of them may be unable to decide.
     const producers = clients.producers(group);
     const first = (offset + checks) % producers.length;

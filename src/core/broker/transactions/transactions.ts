@@ -129,7 +129,7 @@ export class Transactions {
       const stored = { storedAt: Math.floor(clock.wall() / millisecond), storeHost: address };
       // A transaction whose half message is unreadable stays pending.
       const entries = read.flatMap(([commitLogOffset, { isCommit }], at) => {
-        const half = messages[at];
+        const half = messages[at] && log.unwrap(commitLogOffset, messages[at]);
         return half
           ? [decidingEntry({ ...decodeMessage(half), commitLogOffset }, isCommit, stored, state.placement)]
           : [];

@@ -54,6 +54,8 @@ export interface BrokerSettings extends ServiceSettings {
   readonly directory: string;
   /** The directory of a legacy broker's commit log, if there is one. */
   readonly commitLog: string;
+  /** Whether to import that log even if consumers will miss some of its messages. */
+  readonly acceptsImportLoss: boolean;
   readonly consumers: ConsumerSettings;
   /** The longest delay of a message. */
   readonly delayMsMax: number;
@@ -102,6 +104,7 @@ const rules = {
   storePathRootDir: apachePath("a directory", (text) => !/\t/.test(text)),
   storePathCommitLog: oneDirectory,
   storePathDLedgerCommitLog: oneDirectory,
+  acceptImportLoss: trueOrFalse(false),
   brokerId: wholeNumber(-1, 1_000_000, 0),
   brokerRole: oneOf(["ASYNC_MASTER", "SYNC_MASTER", "SLAVE"], "ASYNC_MASTER"),
   totalReplicas: wholeNumber(1, 255, 1),
@@ -177,6 +180,7 @@ export function loadBrokerSettings(
     host,
     nameServers: nameServersOf(config, machine.environment),
     ...storeDirectory(config, { name, self }, machine),
+    acceptsImportLoss: config.get("acceptImportLoss"),
     consumers: consumerSettingsOf(config),
     delayMsMax: config.get("timerMaxDelaySec") * 1_000,
     self,

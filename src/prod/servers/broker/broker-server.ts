@@ -80,6 +80,7 @@ export class BrokerServer {
     const legacy = await LegacyCommitLog.open({
       root: settings.directory,
       commitLog: settings.commitLog,
+      acceptsLoss: settings.acceptsImportLoss,
       delayLevelsMs: settings.consumers.delayLevelsMs,
       directory: path.join(own, legacyDirectory),
       hasGroupLog,

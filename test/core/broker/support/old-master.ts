@@ -10,6 +10,7 @@ interface Sent {
   readonly queue?: number;
   readonly properties?: { readonly [name: string]: string };
   readonly storedAt?: number;
+  readonly sysFlag?: number;
   /** The queue offset, if it is not the next one in the queue. */
   readonly offset?: number;
 }
@@ -24,7 +25,7 @@ export class OldMaster {
 
   /** @returns the message's commit log offset. */
   store(topic: string, text: string, sent: Sent = {}): number {
-    const { queue = 0, properties = {}, storedAt = 1_000 } = sent;
+    const { queue = 0, properties = {}, storedAt = 1_000, sysFlag = 0 } = sent;
     const key = `${topic}@${queue}`;
     const offset = sent.offset ?? this.offsets.get(key) ?? 0;
     this.offsets.set(key, offset + 1);
@@ -32,7 +33,7 @@ export class OldMaster {
       topic,
       queue,
       flag: 0,
-      sysFlag: 0,
+      sysFlag,
       properties: joinProperties(Object.entries(properties)),
       body: new TextEncoder().encode(text),
       bornAt: storedAt,

@@ -211,6 +211,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "storePathRootDir=/srv/a": { directory: "/srv/a", commitLog: normalize("/srv/a/commitlog") },
       "storePathCommitLog=/srv/other": "New messages are stored in",
       "storePathDLedgerCommitLog=/srv/other": "New messages are stored in",
+      "acceptImportLoss=true": { acceptsImportLoss: true },
       "brokerId=1": "only member",
       "brokerRole=SLAVE": "only member",
       "totalReplicas=3": "1 of 1 members",

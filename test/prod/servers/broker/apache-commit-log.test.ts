@@ -6,6 +6,7 @@ import { BrokerState } from "#core/broker/state/broker-state";
 import { Turns } from "#prod/platform/process/turn";
 import { LegacyCommitLog } from "#prod/servers/broker/import/apache-commit-log";
 import { compareCommitLogs } from "#prod/servers/broker/import/compare-commit-logs";
+import type { LegacyOptions } from "#prod/servers/broker/import/import-apache";
 import { writeOldMaster } from "../../../support/old-master-files.ts";
 import { temporaryDirectory } from "../../../support/temporary-directory.ts";
 
@@ -20,13 +21,14 @@ describe("the store of an old RocketMQ master", () => {
     writeOldMaster(store(name));
     return store(name);
   };
-  const open = async (root: string, more: { hasGroupLog?: boolean; retentionMs?: number } = {}) => {
+  const open = async (root: string, more: Partial<LegacyOptions> = {}) => {
     output = [];
     const opened = await LegacyCommitLog.open({
       root,
       commitLog: path.join(root, "commitlog"),
       directory: path.join(root, "quorumlog/old"),
       hasGroupLog: false,
+      acceptsLoss: false,
       retentionMs: Number.MAX_SAFE_INTEGER,
       turns: new Turns(),
       log: (_, text) => output.push(text),
@@ -54,6 +56,9 @@ describe("the store of an old RocketMQ master", () => {
       new Array(4).fill(15),
     );
     expect(state.delayedCount, "two levels, a time, and one that a consumer gave back").to.equal(4);
+    expect(
+      [...state.transactions.pending.entries()].map(([offset, { group, topic }]) => [offset, group, topic]),
+    ).to.deep.equal([["20153", "old-tx", "Paid"]]);
     const place = state.formatOne.queues.get("Orders@1").at(1)?.commitLogOffset ?? -1;
     const message = await new Promise<Uint8Array | undefined>((resolve) => opened.read(place, resolve));
     expect(decodeMessage(message ?? new Uint8Array(0)).properties).to.contain("key7");
@@ -78,17 +83,39 @@ describe("the store of an old RocketMQ master", () => {
     expect([same, next?.[0]?.topic, next?.[1]]).to.deep.equal([87, "Batch", undefined]);
   });
 
-  it("tolerates missing or corrupt configuration files", async () => {
+  it("tolerates corrupt configuration files, and missing consumer offsets only on request", async () => {
     const root = copy("a");
     const { digest } = (await open(root)).opened;
     fs.writeFileSync(path.join(copy("b"), "config/topics.json"), '{"topicConfigTable":{');
     expect((await open(store("b"))).opened.digest, "its .bak is the same").to.equal(digest);
     expect(output.join()).to.contain("Using its .bak instead");
     fs.rmSync(path.join(copy("c"), "config"), { recursive: true });
-    const { state } = await open(store("c"));
+    expect(await fault(() => open(store("c")))).to.match(/^bad-configuration: .*consumerOffset\.json/);
+    const { state } = await open(store("c"), { acceptsLoss: true });
     expect(output.join()).to.contain("every consumer group starts as a new group does");
     expect([...state.topics.keys()]).to.include.members(["Orders", "Gone"]);
   });
+
+  for (const [topic, loss] of [
+    ["RMQ_SYS_TRANS_HALF_TOPIC", "name no producer group or id are not imported (1 found)"],
+    ["%RETRY%order-readers_Orders", "%RETRY%order-readers_Orders are not redelivered (1 found)"],
+  ])
+    it(`is refused while a message waits in ${topic}, unless that loss is accepted`, async () => {
+      const root = copy("a");
+      const [end, host, storedAt] = [23_400, { ip: "127.0.0.1", port: 1 }, 4e12];
+      const content = { topic, queue: 0, flag: 0, sysFlag: 0, properties: "", body: Buffer.from("waits") };
+      const origin = { bornAt: 1, storedAt, bornHost: host, storeHost: host, reconsumed: 0 };
+      const bytes = fs.readFileSync(path.join(root, firstFile));
+      bytes.set(withOffsets(encodeMessage({ ...content, ...origin }), 100, end), end);
+      fs.writeFileSync(path.join(root, firstFile), bytes);
+      expect(await fault(() => open(root)))
+        .to.match(/^bad-configuration: .*acceptImportLoss=true/)
+        .and.include(loss);
+      expect(fs.existsSync(path.join(root, "quorumlog"))).to.equal(false);
+      await open(root, { acceptsLoss: true });
+      expect(output.join()).to.include(loss);
+      expect(await fault(() => open(root)), "a restart needs no consent").to.equal("none");
+    });
 
   it("ends where a crash left a partial message, and is refused if it has a hole", async () => {
     const file = path.join(copy("a"), firstFile);

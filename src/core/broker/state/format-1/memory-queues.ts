@@ -7,6 +7,7 @@ import { checkRestored } from "../invariants.ts";
 import { noMessage, type Queues, queueKey, queueOfKey, type Stored } from "../queues.ts";
 import { chunksOf } from "../state-tables.ts";
 import type { Take, Window } from "../takes.ts";
+import type { Pending } from "../transaction-table.ts";
 import { ConsumeQueue, recordBytes } from "./consume-queue.ts";
 import { Schedule } from "./schedule.ts";
 
@@ -16,6 +17,8 @@ export interface Tables {
   readonly topics: readonly Topic[];
   readonly offsets: readonly (readonly [string, number])[];
   readonly deliveries: ReturnType<Deliveries["save"]>;
+  /** Those that an import has found undecided; omitted if there are none. */
+  readonly transactions?: readonly (readonly [offset: string, pending: Pending])[];
 }
 
 /** The header of a snapshot. A zero byte and the queues follow it, in the order listed here. */
@@ -88,10 +91,19 @@ export class MemoryQueues {
   }
 
   /** The bytes must stay as they are: the name of a group that was imported contains their digest. */
-  snapshot({ expired, topics, offsets, deliveries }: Tables): Iterator<Uint8Array> {
+  snapshot({ expired, topics, offsets, deliveries, ...optional }: Tables): Iterator<Uint8Array> {
     const queues = [...this.queues].map(([key, { first, end }]) => ({ key, first, end }));
     const delayed = this.schedule.save();
-    const head: SnapshotHead = { version: 1, expired, topics, queues, offsets, deliveries, delayed };
+    const head: SnapshotHead = {
+      version: 1,
+      expired,
+      topics,
+      queues,
+      offsets,
+      deliveries,
+      delayed,
+      ...optional,
+    };
     const entries = [...this.queues.values()].map((queue) => queue.save(this.capacity.chunkMessages));
     return (function* (text) {
       yield* chunksOf([text, "\0"]);

@@ -1,7 +1,9 @@
 import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
 import * as path from "node:path";
-import { LegacyImport } from "../../../../core/broker/import/apache-import.ts";
+import { LogError } from "../../../../core/base/errors.ts";
+import type { LegacyConfig } from "../../../../core/broker/import/apache-config.ts";
+import { type ImportedState, LegacyImport } from "../../../../core/broker/import/apache-import.ts";
 import { decodeMessage } from "../../../../core/broker/protocol/message.ts";
 import { BrokerState } from "../../../../core/broker/state/broker-state.ts";
 import type { Turns } from "../../../platform/process/turn.ts";
@@ -18,6 +20,8 @@ export interface LegacyOptions {
   readonly directory: string;
   /** Whether the group already has a log. */
   readonly hasGroupLog: boolean;
+  /** `acceptImportLoss`. */
+  readonly acceptsLoss: boolean;
   readonly delayLevelsMs?: readonly number[];
   readonly retentionMs: number;
   readonly turns: Turns;
@@ -62,6 +66,7 @@ export async function digestsOf(
 /**
  * Scans a legacy commit log and saves the state that the broker group needs, so that the scan happens only
  * once.
+ * @throws LogError bad-configuration if consumers would miss messages, unless that is accepted.
  */
 export async function importLegacyLog(
   options: LegacyOptions,
@@ -81,6 +86,15 @@ export async function importLegacyLog(
   const files = read.slice(0, read.findLastIndex(({ newestAt }) => newestAt > 0) + 1);
   const last = files.at(-1);
   const inherited = inheritance.finish(config);
+  const losses = lossesOf(inherited, config);
+  if (losses.length > 0 && !options.acceptsLoss)
+    throw new LogError(
+      "bad-configuration",
+      `Refusing to import ${commitLog}, because consumers could miss messages. ` +
+        `${losses.map(({ loss, remedy }) => `${loss}: ${remedy}.`).join(" ")} ` +
+        "To import without them, set acceptImportLoss=true.",
+    );
+  for (const { loss } of losses) warn(`${loss}; continuing because of acceptImportLoss`);
   const state = new BrokerState((last?.start ?? 0) + (last?.bytes ?? 0));
   state.importLegacy(inherited);
   const parts = [...{ [Symbol.iterator]: () => state.snapshot() }];
@@ -99,20 +113,40 @@ export async function importLegacyLog(
     groups: config.groupSettings,
   };
   await writeManifest(directory, manifest);
-  const { topics, delayed, givenBack, undecided } = inherited;
+  const { topics, delayed, transactions } = inherited;
   log(
     "info",
-    `imported ${count} messages of ${topics.length} topics from ${commitLog}; ${delayed.length} are delayed`,
+    `imported ${count} messages of ${topics.length} topics from ${commitLog}; ${delayed.length} are delayed, and ${transactions.length} wait for their transactions`,
   );
-  for (const [topic, count] of givenBack)
-    warn(
-      `${count} messages that gRPC consumers had returned for retry are in ${topic}: they will not be redelivered, but mqadmin consumeMessage shows them`,
-    );
-  if (undecided > 0)
-    warn(`skipped ${undecided} messages of transactions that were never committed or rolled back`);
   const valid = new Set(config.groupSettings.map(({ name }) => name));
   const invalid = config.groups.filter((name) => !valid.has(name));
   if (invalid.length > 0)
     warn(`ignoring the invalid settings of these consumer groups: ${invalid.join(", ")}`);
   return manifest;
+}
+
+interface Loss {
+  readonly loss: string;
+  readonly remedy: string;
+}
+
+/** What the old broker would still deliver, and the group would not. */
+function lossesOf({ unidentified, givenBack }: ImportedState, { hasOffsets }: LegacyConfig): readonly Loss[] {
+  const losses: Loss[] = [];
+  if (!hasOffsets)
+    losses.push({
+      loss: "The consumer offsets are missing",
+      remedy: "copy the old broker's directory config, which has consumerOffset.json",
+    });
+  if (unidentified > 0)
+    losses.push({
+      loss: `Undecided transactions that name no producer group or id are not imported (${unidentified} found)`,
+      remedy: "run the old broker until they are decided, and copy its files again",
+    });
+  for (const [topic, count] of givenBack)
+    losses.push({
+      loss: `Messages that wait for a retry in ${topic} are not redelivered (${count} found)`,
+      remedy: "run the old broker until its consumers have received them, and copy its files again",
+    });
+  return losses;
 }

@@ -55,7 +55,7 @@ export function importMaster(
     {
       length: from,
       end,
-      undecided: result.undecided,
+      undecided: result.unidentified,
       next: findRecord(file.subarray(before + 1), before + 1),
     },
     { length: master.end, end: isTorn ? "broken" : "unwritten", undecided: master.undecided, next },

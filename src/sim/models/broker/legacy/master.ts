@@ -22,7 +22,7 @@ export class LegacyMaster {
   /** By commit log offset. */
   readonly messages: Map<number, Uint8Array> = new Map();
   end = 0;
-  /** Half messages without a decision. */
+  /** Half messages without a decision. They name no producer, so the group does not take them over. */
   undecided = 0;
   private readonly dice: Dice;
   private readonly isDledger: boolean;
