@@ -135,8 +135,15 @@ const intakeLines: { readonly [intake in Intake]: readonly [Level, string] } = {
 /** The level and text of an event's log line; undefined if it is not logged. */
 function logLineOf(event: TraceEvent, isStopping: boolean): readonly [Level, string] | undefined {
   switch (event.kind) {
-    case "recovered":
-      return ["info", `recovered the log up to ${event.lastIndex} in term ${event.term}`];
+    case "recovered": {
+      const recovered = `recovered the log up to ${event.lastIndex} in term ${event.term}`;
+      if (event.tornBytes === 0) return ["info", recovered];
+      return [
+        "warn",
+        `${recovered}, and truncated ${event.tornBytes} bytes of an unreadable last write. ` +
+          "A crash has torn it before it was acknowledged, or the disk has corrupted it",
+      ];
+    }
     case "role":
       return ["info", roleMessage(event)];
     case "vote":

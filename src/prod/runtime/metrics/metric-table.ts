@@ -74,7 +74,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_client_changes_total", "counter", ["group", "change"], "Clients disconnected. `unread`: their unread responses exceeded `connectionAnswerBytesMax`. The log names them."],
     ["quorumlog_disk_faults_total", "counter", ["group", "code"], "Disk failures that stopped the node's participation: a write, a sync, or reads that failed for five seconds."],
     ["quorumlog_damaged_records_total", "counter", ["group", "change"], "Corrupt records `found` (again at each startup, until they are repaired) and `mended` (repaired from a peer). Records that a leader's entries truncate are not counted."],
-    ["quorumlog_torn_bytes_total", "counter", ["group"], "Bytes of torn writes truncated at startup. None of them was acknowledged."],
+    ["quorumlog_torn_bytes_total", "counter", ["group"], "Bytes of torn writes truncated at startup. A last write that the disk [corrupted just before a crash](../operate/recover.md#disk-failures) looks the same."],
     ["quorumlog_peer_connected", "gauge", ["peer"], "1 while the node has a connection to the peer, even if that peer rejects it."],
     ["quorumlog_client_connections", "gauge", [], "Open connections of log clients, including gRPC; at most `connectionsMax`."],
     ["quorumlog_connections_refused_total", "counter", ["reason"], "Rejected connections: `http1`, `garbage`, `silent` (no data for ten seconds), `too-many` (`connectionsMax` or the open file limit; the log says which), `tls` (the handshake failed, or the node has no TLS). `not-authorised` counts denied calls."],

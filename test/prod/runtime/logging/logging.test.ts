@@ -26,6 +26,22 @@ describe("the log derived from the trace", () => {
       .map((line) => JSON.parse(line) as Record<string, unknown>);
   };
 
+  it("warns of a truncated last write, which may have been corrupt instead of torn", () => {
+    const log = {
+      standing: "member",
+      term: 2,
+      votedFor: "",
+      lastIndex: 7,
+      lastTerm: 2,
+      chainCrc: 0,
+    } as const;
+    const [whole, torn] = linesOf(
+      [0, 96].map((tornBytes) => ({ kind: "recovered", ...at, ...log, tornBytes })),
+    );
+    expect([whole.level, torn.level]).to.deep.equal([30, 40]);
+    expect(torn.msg).to.match(/up to 7 .*truncated 96 bytes/);
+  });
+
   it("does not warn of a failed transfer while the node stops", () => {
     const failed: TraceEvent = { kind: "transfer", ...at, term: 2, to: nodeId("n1"), change: "failed" };
     expect(linesOf([failed], "info", true).map(({ level }) => level)).to.deep.equal([30]);
