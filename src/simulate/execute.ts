@@ -67,6 +67,7 @@ export async function execute(
     const {
       failed: lowest,
       gaps: untested,
+      hasCertificates,
       ...swept
     } = await sweep(config, parameters, (seeds) =>
       progress?.(`${config.budgetMs === undefined ? `${seeds} of ${total}` : count(seeds, "seed")} passed`),
@@ -75,7 +76,8 @@ export async function execute(
     const open = gaps.filter(({ name }) => !config.accept.includes(name));
     const accepted = gaps.map(({ name }) => name).filter((name) => config.accept.includes(name));
     const note = accepted.length === 0 ? "" : `; accepted as untested: ${accepted.join(", ")}`;
-    const rest = { ...swept, replayed, accepted, report: coverageText(swept.runs) + note };
+    const tlsNote = hasCertificates ? "; the names and dates of TLS certificates were not verified" : "";
+    const rest = { ...swept, replayed, accepted, report: coverageText(swept.runs) + note + tlsNote };
     if (lowest === undefined && open.length > 0 && swept.first !== undefined) {
       const failed = gapFailure(swept.first, open);
       const shrunk = { trial: failed, runs: 0, minimal: false };

@@ -14,6 +14,8 @@ const timelinesKept = 20;
 
 export interface Sweep extends Pick<Summary, "runs" | "sometimes" | "warnings"> {
   readonly gaps: readonly Gap[];
+  /** As in `RunOutcome`, for any run. */
+  readonly hasCertificates: boolean;
   /** The lowest seed that failed. `runs` then holds the seeds before it. */
   readonly failed: FailedTrial | undefined;
   readonly first: Trial | undefined;
@@ -37,6 +39,7 @@ export async function sweep(
   const active = new Map<number, AbortController>();
   let failed: FailedTrial | undefined;
   let first: Trial | undefined;
+  let hasCertificates = false;
   const untested = new Untested(config);
   let next = firstSeed;
   let end = lastSeed;
@@ -73,6 +76,7 @@ export async function sweep(
         for (const name of trial.outcome.unknownNames) unknownNames.add(name);
         for (const [name, text] of trial.outcome.gaps)
           if (seed <= (gaps.get(name)?.seed ?? seed)) gaps.set(name, { seed, text });
+        hasCertificates ||= trial.outcome.hasCertificates;
         untested.add(trial.outcome);
         onPassed?.(runs.length);
       }
@@ -117,6 +121,7 @@ export async function sweep(
       ...[...gaps].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, { text }]) => ({ name, text })),
       ...(config.isExcerpt ? [] : unreached),
     ],
+    hasCertificates,
     failed,
     first,
   };

@@ -5,9 +5,15 @@ import { selfSigned } from "#prod/platform/tls/self-signed";
 import { inProject } from "./support/project.ts";
 
 describe("the outside world of a simulation", () => {
+  const { cert, key } = selfSigned();
   const { run, failing } = inProject({
     "secure.cjs":
       'require("https").createServer({ key: "none", cert: "none" }, (_, r) => r.end()).listen(443);',
+    "certified.cjs":
+      'require("https").createServer({ key: process.env.KEY, cert: process.env.CERT }, (_, r) => r.end("ok")).listen(443);',
+    "caller.cjs":
+      'require("http").createServer((_, r) => fetch("https://b/").then((x) => x.text(), (e) => e.cause.code).then((text) => r.end(text))).listen(80);',
+    "ca.pem": cert,
     "writer.cjs": 'setInterval(() => require("fs").writeFileSync("file", "x"), 100);',
   });
   const api = "api.payments.test";
@@ -105,9 +111,23 @@ describe("the outside world of a simulation", () => {
       expect(message).to.include("expects TLS, but");
     });
 
+  it("fails a host's connection to a certificate that it does not trust, and reports what is not verified", async () => {
+    const call = (env: object) =>
+      run({
+        hosts: { a: "caller.cjs", b: "certified.cjs" },
+        env: { CERT: cert, KEY: key, ...env },
+        client: (sim) => sim.retry(() => fetch("http://a/")),
+      });
+    const [untrusted] = (await call({})).runs;
+    expect(untrusted.value).to.equal("DEPTH_ZERO_SELF_SIGNED_CERT");
+    expect(JSON.stringify(untrusted.timeline)).to.include("does not trust the certificate of b");
+    const { runs, report } = await call({ NODE_EXTRA_CA_CERTS: `${process.cwd()}/ca.pem` });
+    expect(runs[0].value).to.equal("ok");
+    expect(report).to.include("the names and dates of TLS certificates were not verified");
+  });
+
   it("runs gRPC with mutual TLS through faults, deterministically", async () => {
     const entry = fileURLToPath(new URL("packages/grpc.cjs", import.meta.url));
-    const { cert, key } = selfSigned();
     const { runs } = await run({
       hosts: { a: { entry, args: ["serve"] } },
       client: entry,

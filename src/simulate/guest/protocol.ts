@@ -296,6 +296,8 @@ export interface RunOutcome {
   readonly sometimes: readonly (readonly [name: string, isReached: boolean])[];
   /** What the run could not simulate faithfully, by the name under which a test accepts it. */
   readonly gaps: ReadonlyMap<string, string>;
+  /** Whether a host has been presented with a real TLS certificate. */
+  readonly hasCertificates: boolean;
   /** Files that a process looked for outside its working directory and did not find: `a: /etc/app.conf`. */
   readonly missingPaths: readonly string[];
   /** The first files that were not found inside a working directory, relative to it. */

@@ -85,6 +85,7 @@ async function simulate(request: RunRequest, state: RunState): Promise<RunOutcom
     inconclusive: state.inconclusive,
     sometimes: [...state.sometimes],
     gaps: timeline.gaps,
+    hasCertificates: timeline.hasCertificates,
     missingPaths: [...timeline.missingPaths],
     missingInCwd: timeline.missingInCwd,
     unknownNames: [...timeline.unknownNames],

@@ -22,6 +22,8 @@ export class Timeline {
   readonly unknownNames: Set<string> = new Set();
   /** By name. There is at most one for each routine and each host. */
   readonly gaps: Map<string, string> = new Map();
+  /** Whether a host has been presented with a real TLS certificate. */
+  hasCertificates = false;
   /** The TCP ports on which each host has ever listened. */
   readonly ports: Map<string, Set<number>> = new Map();
   readonly fixedPorts: Map<string, readonly number[]> = new Map();

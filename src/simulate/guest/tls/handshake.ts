@@ -5,7 +5,10 @@
 
 export type Alert = "TLSV1_ALERT_NO_APPLICATION_PROTOCOL" | "TLSV13_ALERT_CERTIFICATE_REQUIRED";
 
-/** A certificate is in base64, and empty if it could not be parsed. */
+/**
+ * A certificate is in base64, and empty if it could not be parsed. `issuers` is the rest of its chain, and undefined if
+ * that is unknown.
+ */
 export type HandshakeMessage =
   | {
       readonly type: "client-hello";
@@ -16,9 +19,14 @@ export type HandshakeMessage =
       readonly type: "server-hello";
       readonly protocol: string | false;
       readonly certificate: string;
+      readonly issuers: readonly string[] | undefined;
       readonly wantsCertificate: boolean;
     }
-  | { readonly type: "finished"; readonly certificate: string | undefined }
+  | {
+      readonly type: "finished";
+      readonly certificate: string | undefined;
+      readonly issuers: readonly string[] | undefined;
+    }
   | { readonly type: "alert"; readonly alert: Alert };
 
 const recordStart = [0x16, 0x03, 0x01];

@@ -1,9 +1,10 @@
-/** The handle under `tls.TLSSocket`. OpenSSL cannot be seeded, so nothing is encrypted or verified. */
+/** The handle under `tls.TLSSocket`. OpenSSL cannot be seeded, so nothing is encrypted, and only issuers are verified. */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
 import type { Guest } from "../guest.ts";
 import { errno, realBinding } from "../internals.ts";
 import { lastRead, type Request, StreamHandle, writeTo } from "../net/stream-handle.ts";
+import { clientName } from "../run/timeline.ts";
 import {
   type Alert,
   decodeProtocols,
@@ -12,6 +13,7 @@ import {
   encodeRecord,
   type HandshakeMessage,
 } from "./handshake.ts";
+import { chainOf, defaultAuthorities, distrust, whyUntrusted } from "./issuers.ts";
 import type { SecureContext } from "./secure-context.ts";
 
 const { parseX509 } = realBinding<{ parseX509(bytes: Uint8Array): object }>("crypto");
@@ -40,6 +42,7 @@ export class TlsHandle extends StreamHandle {
   #protocols: readonly string[] = [];
   #protocol: string | false = false;
   #peerCertificate: string | undefined;
+  #peerIssuers: readonly string[] | undefined;
   #clientCertificate: "unwanted" | "optional" | "required" = "unwanted";
   #selectsContext = false;
 
@@ -85,9 +88,9 @@ export class TlsHandle extends StreamHandle {
   /** The server has chosen its certificate. */
   certCbDone(): void {
     this.#context = this.sni_context ?? this.#context;
-    const { certificate = "" } = this.#context;
+    const { certificate = "", issuers } = this.#context;
     const wantsCertificate = this.#clientCertificate !== "unwanted";
-    this.#send({ type: "server-hello", protocol: this.#protocol, certificate, wantsCertificate });
+    this.#send({ type: "server-hello", protocol: this.#protocol, certificate, issuers, wantsCertificate });
   }
 
   write(request: Request | null, bytes: Uint8Array): unknown {
@@ -154,8 +157,22 @@ export class TlsHandle extends StreamHandle {
   }
 
   verifyError(): Error | null {
-    if (this.hasPeerCertificate()) return null;
-    return this.#error("UNABLE_TO_GET_ISSUER_CERT", "unable to get issuer certificate");
+    if (this.#peerCertificate === undefined)
+      return this.#error("UNABLE_TO_GET_ISSUER_CERT", "unable to get issuer certificate");
+    const { timeline, name } = this.#guest.host;
+    const { authorities, hasDefaultAuthorities, isOpaque } = this.#context;
+    // A placeholder has no issuer, and the test's client is not deployed.
+    if (this.#peerCertificate === "" || name === clientName) return null;
+    timeline.hasCertificates = true;
+    if (this.#peerIssuers === undefined || isOpaque) return null;
+    const code = whyUntrusted(chainOf(decode(this.#peerCertificate), this.#peerIssuers.map(decode)), [
+      ...authorities,
+      ...(hasDefaultAuthorities ? defaultAuthorities(this.#guest) : []),
+    ]);
+    if (code === undefined) return null;
+    if (this.#clientCertificate === "required")
+      timeline.notConnected(name, `does not trust the certificate of ${this.#peerName}: ${distrust[code]}`);
+    return this.#error(code, distrust[code]);
   }
 
   getPeerCertificate(): object {
@@ -207,18 +224,23 @@ export class TlsHandle extends StreamHandle {
     return this.#expected === "data" || this.#expected === "data-or-alert";
   }
 
+  get #peerName(): string {
+    return this.#isServer ? "a client" : this.#servername || "the server";
+  }
+
   #onMessage(message: HandshakeMessage): void {
     if (message.type === "alert") return this.#fail(message.alert);
     if (message.type !== this.#expected) return this.#fail("UNEXPECTED_MESSAGE");
     if (message.type === "client-hello") return this.#onClientHello(message.servername, message.protocols);
     this.#peerCertificate = message.certificate;
+    this.#peerIssuers = message.issuers;
     this.#expected = "data";
     if (message.type === "server-hello") {
       const certificate = message.wantsCertificate ? this.#context.certificate : undefined;
       // As in TLS 1.3, the client learns only after its handshake that the server insists on a certificate.
       if (message.wantsCertificate && certificate === undefined) this.#expected = "data-or-alert";
       this.#protocol = message.protocol;
-      this.#send({ type: "finished", certificate });
+      this.#send({ type: "finished", certificate, issuers: certificate ? this.#context.issuers : undefined });
     } else if (message.certificate === undefined && this.#clientCertificate === "required")
       return this.#fail("PEER_DID_NOT_RETURN_A_CERTIFICATE", "TLSV13_ALERT_CERTIFICATE_REQUIRED");
     this.onhandshakedone();
@@ -244,8 +266,7 @@ export class TlsHandle extends StreamHandle {
 
   #onPlainTraffic(bytes: Uint8Array): void {
     const { timeline, name } = this.#guest.host;
-    const peer = this.#isServer ? "a client" : this.#servername || "the server";
-    timeline.notConnected(name, `expects TLS, but ${peer} does not use it on this connection`);
+    timeline.notConnected(name, `expects TLS, but ${this.#peerName} does not use it on this connection`);
     const isHttp =
       this.#isServer && /^(GET |POST|HEAD|PUT )/.test(String.fromCharCode(...bytes.subarray(0, 4)));
     this.#fail(isHttp ? "HTTP_REQUEST" : "WRONG_VERSION_NUMBER");
@@ -282,11 +303,13 @@ export class TlsHandle extends StreamHandle {
   }
 
   #describe(certificate: string | undefined): object {
-    const fields = certificate
-      ? new X509Certificate(Buffer.from(certificate, "base64")).toLegacyObject()
-      : {};
+    const fields = certificate ? decode(certificate).toLegacyObject() : {};
     return this.#guest.realm.adopt(fields);
   }
+}
+
+function decode(certificate: string): X509Certificate {
+  return new X509Certificate(Buffer.from(certificate, "base64"));
 }
 
 function nativeCertificate(certificate: string | undefined): object | undefined {
