@@ -26,6 +26,7 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
 
   const findings = {
     delay: ["a delayed job of the service's own queue", "POST /order (later job): orders"],
+    cron: ["a job that a schedule starts every minute", "POST /order (later job): orders"],
     pause: ["a job that pauses for seconds", "POST /order (job): orders"],
     webhook: [
       "work after a response that the second request would skip",
@@ -56,12 +57,28 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
   });
 
   it("names the table of work that begins long after its response", async () => {
-    expect((await run("stray")).unsearched).to.deep.equal(["some late writes to totals"]);
+    expect((await run("stray")).unsearched).to.include("some late writes to totals");
   });
+
+  const tooSlow = {
+    late: ["the work of a timer of 10 min in habits.js"],
+    hourly: ["the work of a timer of 60 min in habits.js"],
+    "nightly-schedules": ["the schedule boss", "the schedule bull", "the schedule graphile"],
+  };
+  for (const [habit, subjects] of Object.entries(tooSlow))
+    it(`names work that is too slow to be searched: ${habit}`, async () => {
+      expect((await run(habit)).unsearched).to.have.members(subjects);
+    });
 
   it("does not compare a column that a schedule changes, nor wait for its jobs", async () => {
     const { report, findings, uncompared, unsearched } = await run("schedule");
     expect([report, findings, uncompared, unsearched]).to.deep.equal([undefined, [], ["totals.version"], []]);
+  });
+
+  it("keeps a delayed job from falling due in the runs of other pairs", async () => {
+    const { report, findings, masked, work } = await run("expiry", posting("/order", "/cancel", "/cancel"));
+    expect([report, findings, masked], report).to.deep.equal([undefined, [], []]);
+    expect(work).to.deep.equal(["POST /order (later job)"]);
   });
 
   it("restores the data although a heartbeat commits meanwhile", async () => {
@@ -88,5 +105,12 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
   it("names the work and the crashes that a budget has left", async () => {
     const { unsearched } = await run("pause", { crashes: true, budgetSeconds: 0.001 });
     expect(unsearched).to.have.members(["POST /order (job)", "some crashes, or all"]);
+  });
+
+  it("counts a delayed job that the budget has left as an unreached pair", async () => {
+    const { unsearched, pairs } = await run("delay", { budgetSeconds: 0.001, ...posting("/order") });
+    expect(unsearched).to.deep.equal(["some later jobs"]);
+    // The other two are the request with itself, and the same at its limit.
+    expect(pairs.remaining).to.equal(3);
   });
 });

@@ -19,6 +19,14 @@ export interface ReceivedStatement {
   readonly values: readonly unknown[];
 }
 
+/** A timer of `setTimeout` or `setInterval`. */
+export interface StartedTimer {
+  readonly host: string;
+  readonly delayMs: number;
+  /** False once it has fired for the last time or was cleared, or its process has ended. */
+  isPending(): boolean;
+}
+
 /** A method that returns true must call `release` later, between two turns. It is not called again until then. */
 export interface Interceptor {
   /**
@@ -37,4 +45,6 @@ export interface Interceptor {
   waitsBehindHeld(statement: ReceivedStatement): void;
   /** PostgreSQL is about to commit for this connection of the statement log. */
   holdsCommit(connection: string, release: () => void): boolean;
+  /** Called by the code that starts the timer. */
+  timerStarted(timer: StartedTimer): void;
 }

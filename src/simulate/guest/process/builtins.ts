@@ -80,6 +80,15 @@ const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> 
     const realValue = exports["getOptionValue"] as (name: string) => unknown;
     exports["getOptionValue"] = (name: string) => guest.options.get(name) ?? realValue(name);
   },
+  "internal/timers": ({ exports }, guest) => {
+    const { interceptor, name: host } = guest.host;
+    const insert = exports["insert"] as (...args: unknown[]) => void;
+    if (interceptor === undefined) return;
+    exports["insert"] = (timer: { readonly _destroyed: boolean }, delayMs: number, start: unknown) => {
+      interceptor.timerStarted({ host, delayMs, isPending: () => guest.alive && !timer._destroyed });
+      insert(timer, delayMs, start);
+    };
+  },
   _http_incoming: ({ exports }, { realm }) => void realm.compile(copyRawHeaders)(exports["IncomingMessage"]),
   tls: ({ exports }, guest) => patchTls(exports, guest),
   "internal/dns/utils": ({ exports }) => (exports["initializeDns"] as () => void)(),

@@ -3,7 +3,7 @@ import { type Micros, second } from "../../../core/base/units.ts";
 import { tasksPerDrainMax } from "./background.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type State } from "./data.ts";
-import { quietMin, type Step } from "./steps.ts";
+import { quietMin, type Step, touched } from "./steps.ts";
 import { type Task, until } from "./task.ts";
 
 export interface Work {
@@ -34,7 +34,7 @@ export interface Aftermath {
 /** Most tasks pause for less than this. */
 export const recordingQuiet: Micros = second;
 /** Work is noticed if it pauses for less than this. A job that its queue shows as running may take longer. */
-const pauseMax: Micros = 4 * second;
+export const pauseMax: Micros = 4 * second;
 const pausesMax = 20;
 /** The next request is held meanwhile, and Node.js closes a connection that is silent for a minute. */
 const runningJobWithin: Micros = 40 * second;
@@ -91,7 +91,11 @@ function beginsPoll({ isPoll, control }: Step, next: Step | undefined): boolean 
 }
 
 /** Longer than any pause within the tasks to which these steps belong. */
-export function quietAfter(from: Micros, steps: readonly Step[]): Micros {
+export function quietAfter(from: Micros, all: readonly Step[]): Micros {
+  // A queue's rare upkeep, such as a check of the clock, may fall among them.
+  const isUpkeep = (step: Step): boolean =>
+    step.isOfQueue ? step.writes.length === 0 : touched(step).length === 0 && !step.control && !step.unknown;
+  const steps = all.filter((step) => step.isPoll || !isUpkeep(step));
   const pauses = steps.map((step, i) =>
     beginsPoll(step, steps[i + 1]) ? 0 : step.event.at - (steps[i - 1]?.event.end?.at ?? from),
   );

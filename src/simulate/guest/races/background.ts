@@ -4,9 +4,10 @@
  * knowledge of the library that queues them. Statements of SQLite cannot be held, so such tasks start when they are due.
  */
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { type PollOptions, PollWait } from "./poll-wait.ts";
 import { type Answer, responseWithin } from "./service.ts";
 import type { StepLog } from "./step-log.ts";
-import { type Call, quietMin, type Side, type Step, touched } from "./steps.ts";
+import { type Call, type Side, type Step, touched } from "./steps.ts";
 import { sleep, type Task, type Time, until } from "./task.ts";
 import { mayFind } from "./workers.ts";
 
@@ -18,29 +19,20 @@ interface Held {
   release(): void;
 }
 
-export interface DrainOptions {
+export interface DrainOptions extends PollOptions {
   /** A task is over after this long without a step. */
   readonly quiet: Micros;
   /** Whose each task is. The last one also has all further tasks. */
   readonly owners: readonly (Side | undefined)[];
-  /** Steps from before this run, for which a worker may have to run. They let slow workers run too. */
-  readonly earlier?: readonly Step[];
-  /** How long to wait for a task, if that exceeds the periods of the workers. */
-  readonly wait?: Micros;
   readonly tasksMax?: number;
   readonly isLastFirst?: boolean;
   /** Whether the jobs of several requests are waiting. */
   readonly mayBeBatch?: boolean;
-  /** The polls of this host stay held. */
-  readonly except?: string | undefined;
   stop?(): boolean;
 }
 
-/** A request that takes longer than this may be waiting for a job, or for a connection that a held step occupies. */
-const patience: Micros = second;
+const patienceMin: Micros = second;
 const roundTrip: Micros = 5 * millisecond;
-/** The simulated Redis notices restored keys in its next tick. */
-const wakeUp: Micros = 150 * millisecond;
 /** Further tasks run as they would without the search, and for a limited time. */
 export const tasksPerDrainMax = 10;
 const batchHeldMax = 6;
@@ -55,6 +47,8 @@ export class Background {
   /** In the order of their arrival. Empty unless `isHolding`. */
   private held: Held[] = [];
   private isHolding = false;
+  /** A request that takes longer than this may be waiting for a job, or for a connection that a held step occupies. */
+  private patience: Micros = patienceMin;
   /** One poll may start several jobs at once. Those after the first are recognized by their repeated steps. */
   private batch: { readonly shapes: Set<string>; held: number } | undefined;
 
@@ -93,8 +87,9 @@ export class Background {
     this.time.after(0, releasePolls);
   }
 
-  /** From now on, no task starts until it is drained. */
-  hold(): void {
+  /** From now on, no task starts until it is drained. @param usual how long the next requests take without waiting for one. */
+  hold(usual: Micros = 0): void {
+    this.patience = patienceMin + usual;
     this.isHolding = true;
   }
 
@@ -124,6 +119,7 @@ export class Background {
 
   /** Waits for something that requests do. @returns whether it has happened within the limit. */
   *waitFor(condition: () => boolean, limit: Micros = responseWithin): Task<boolean> {
+    const { patience } = this;
     const deadline = this.time.now + limit;
     while (!(yield* until(this.time, Math.min(patience, deadline - this.time.now), condition))) {
       if (this.time.now >= deadline) return false;
@@ -185,41 +181,24 @@ export class Background {
   }
 
   /** Lets the workers poll, one at a time, until one finds a task. @returns false if none does. */
-  private *poll({ earlier = [], wait = 0, except, stop }: DrainOptions): Task<boolean> {
+  private *poll({ stop, ...options }: DrainOptions): Task<boolean> {
     const { log, time } = this;
-    const causes = [...earlier, ...log.work];
-    const isAwaited = (poll: Call): boolean =>
-      poll.host !== except &&
-      (log.workers.isSlow(poll)
-        ? earlier.some(({ shape }) => shape === poll.shape)
-        : poll.isBlocking === true || mayFind(poll, causes));
-    const polls = log.workers.pollsAfter(causes);
-    // A queue has several routines. Once it is known which of them take jobs, waiting for the others only costs time.
-    const knowsQueue = polls.some(({ step }) => step.isOfQueue && log.productive.has(step.shape));
-    const isUpkeep = ({ shape, isOfQueue, kind }: Step): boolean =>
-      isOfQueue &&
-      kind === "postgres" &&
-      !log.workers.isRecording &&
-      knowsQueue &&
-      !log.productive.has(shape);
-    const periods = polls.flatMap(({ step, period }) => (isAwaited(step) && !isUpkeep(step) ? period : []));
-    const deadline =
-      time.now +
-      Math.max(wait, 0, ...periods) +
-      (earlier.length > 0 ? wakeUp : periods.length > 0 ? quietMin : 0);
+    const wait = new PollWait(time, log, options);
     const { length } = log.work;
     // A worker that only renews the lease of a held job has begun nothing.
     const isOver = (): boolean =>
       log.work.slice(length).some((step) => step.isPoll || !step.isOfQueue) ||
       this.held.some(({ isPoll }) => !isPoll) ||
       stop?.() === true;
-    const next = (): Held | undefined => this.held.find(({ call }) => isAwaited(call));
+    const next = (): Held | undefined => this.held.find(({ call }) => wait.wants(call));
     // Those that are held already get their turn, however short the wait is.
-    for (let left = this.held.length; time.now < deadline || left > 0; left--) {
+    for (let left = this.held.length; time.now < wait.deadline || left > 0; left--) {
       const poll = next();
-      if (poll === undefined) yield* until(time, deadline - time.now, () => isOver() || next() !== undefined);
+      if (poll === undefined)
+        yield* until(time, wait.deadline - time.now, () => isOver() || next() !== undefined);
       else {
         const releasedAt = time.now;
+        wait.noteTurn(poll.call);
         this.release(poll);
         yield* sleep(time, roundTrip);
         const isLogged = log.steps.some(

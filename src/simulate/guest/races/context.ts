@@ -1,11 +1,13 @@
 import type { ClientMachine } from "../run/client.ts";
 import type { RunState } from "../run/run-state.ts";
 import type { Background } from "./background.ts";
+import type { Budget } from "./budget.ts";
 import type { Data } from "./data.ts";
 import type { Gate } from "./gate.ts";
 import type { Secrets } from "./secrets.ts";
 import type { Service } from "./service.ts";
 import type { StepLog } from "./step-log.ts";
+import type { Timers } from "./timers.ts";
 
 /** What the parts of a search share. */
 export interface Context {
@@ -17,6 +19,8 @@ export interface Context {
   readonly log: StepLog;
   readonly background: Background;
   readonly secrets: Secrets;
+  readonly budget: Budget;
+  readonly timers: Timers;
   /** How processes of the service have exited during the present run of a pair. */
   readonly exits: string[];
 }

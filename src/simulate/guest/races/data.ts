@@ -6,6 +6,7 @@ import type { Connection } from "../databases/sqlite/connection.ts";
 import type { Guest } from "../guest.ts";
 import type { RunState } from "../run/run-state.ts";
 import type { Supervisor } from "../run/supervisor.ts";
+import type { Postponement } from "./postponement.ts";
 import type { Queues } from "./queues.ts";
 import { type Ask, PostgresStore } from "./stores/postgres.ts";
 import { RedisStore } from "./stores/redis.ts";
@@ -138,6 +139,20 @@ export class Data {
         }
   }
 
+  postponed(state: State, postponement: Postponement): State {
+    if (postponement.isEmpty) return state;
+    return new Map(
+      state.values().map(({ store, item, count }) => {
+        const later = (count > 0 && store.postponed?.(item, postponement)) || item;
+        return [this.keyOf(store, later), { store, item: later, count }];
+      }),
+    );
+  }
+
+  private keyOf(store: Store, { id }: Item): string {
+    return `${this.stores.indexOf(store)} ${id}`;
+  }
+
   private *captureStore(store: Store): Task {
     const { removed, added } = yield* store.takeChanges();
     for (const [items, change] of [
@@ -145,7 +160,7 @@ export class Data {
       [added, 1],
     ] as const)
       for (const item of items) {
-        const key = `${this.stores.indexOf(store)} ${item.id}`;
+        const key = this.keyOf(store, item);
         const count = (this.current.get(key)?.count ?? 0) + change;
         if (count === 0) this.current.delete(key);
         else this.current.set(key, { store, item, count });

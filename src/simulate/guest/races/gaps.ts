@@ -7,6 +7,10 @@ export class Gaps {
     this.reasons.getOrInsert(subject, reason);
   }
 
+  addSchedule(subject: string): void {
+    this.add(subject, "If a schedule runs less often than once a minute, shorten its period for the test.");
+  }
+
   get subjects(): string[] {
     return [...this.reasons.keys()];
   }

@@ -6,7 +6,8 @@ import type { Background } from "./background.ts";
 import type { StepLog } from "./step-log.ts";
 import type { Call } from "./steps.ts";
 
-export interface Rules extends Partial<Omit<Interceptor, "holdsStatement" | "waitsBehindHeld">> {
+export interface Rules
+  extends Partial<Omit<Interceptor, "holdsStatement" | "waitsBehindHeld" | "timerStarted">> {
   /** The service is about to execute a statement, or to send an HTTP request. */
   holdsCall?(call: Call, release: () => void): boolean;
 }
@@ -20,6 +21,11 @@ export class Gate implements Interceptor {
   search: { readonly log: StepLog; readonly background: Background } | undefined;
   /** The ends whose request has been released, and is about to be offered again. */
   private readonly released = new Set<StreamEnd>();
+  readonly timerStarted: Interceptor["timerStarted"];
+
+  constructor(timerStarted: Interceptor["timerStarted"]) {
+    this.timerStarted = timerStarted;
+  }
 
   readonly holdsRead: Interceptor["holdsRead"] = (end, bytes, release) => {
     if (end.peer === clientName && requestOf(bytes) !== undefined) this.search?.log.workers.requests.add(end);

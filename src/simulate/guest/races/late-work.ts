@@ -2,9 +2,10 @@
 import { millisecond, second } from "../../../core/base/units.ts";
 import { allStepsOf, quietAfter, recordingQuiet } from "./aftermath.ts";
 import type { Context } from "./context.ts";
-import { changedRows } from "./data.ts";
+import { changedRows, type State } from "./data.ts";
 import { cellsOf } from "./effects.ts";
 import type { Gaps } from "./gaps.ts";
+import { Postponement } from "./postponement.ts";
 import type { Recorded } from "./recorder.ts";
 import { type Step, touched } from "./steps.ts";
 import type { Task } from "./task.ts";
@@ -22,38 +23,79 @@ interface Delay {
 const delayMsMax = 3_600_000;
 const alikeMax = 2;
 
-/** Sets `work.slow` of the requests that have any. */
-export function* findSlowWork(context: Context, recording: readonly Recorded[]): Task {
+/** Sets `work.slow` of the requests that have any. @returns how many of them the budget has left. */
+export function* findSlowWork(
+  context: Context,
+  recording: readonly Recorded[],
+  isWanted: (recorded: Recorded) => boolean = () => true,
+): Task<number> {
   const shapes = new Set<string>();
+  const postponement = postponementOf(context, recording);
   // Each attempt waits for a whole period, and a long script repeats itself.
   const signatureOf = ({ route, steps }: Recorded): string =>
     [route, ...steps.map(({ shape }) => shape)].join("\n");
-  const firsts = [...Map.groupBy(recording, signatureOf).values()].flatMap((same) => same.slice(0, alikeMax));
-  for (const recorded of firsts.sort((a, b) => a.index - b.index))
-    if (slowPollsAfter(context, recorded).length > 0) yield* findWork(context, recorded, "slow", shapes);
+  const firsts = [...Map.groupBy(recording.filter(isWanted), signatureOf).values()].flatMap((same) =>
+    same.slice(0, alikeMax),
+  );
+  const left = firsts
+    .filter((recorded) => slowPollsAfter(context, recorded).length > 0)
+    .sort((a, b) => a.index - b.index);
+  for (const [done, recorded] of left.entries()) {
+    if (context.budget.isOver) return left.length - done;
+    yield* findWork(
+      context,
+      recorded,
+      "slow",
+      context.data.postponed(recorded.settled, postponement),
+      shapes,
+    );
+  }
+  return 0;
 }
 
-/**
- * Sets `work.delayed` of the requests that have any. Time cannot be turned back, and sessions expire as it passes, so
- * this follows the search of everything else.
- */
-export function* findDelayedWork(context: Context, recording: readonly Recorded[], gaps: Gaps): Task {
-  const { run, log, data, service, background } = context;
-  const shapes = new Set<string>();
+/** Keeps the delayed work of these requests from falling due. */
+export function postponementOf(context: Context, requests: readonly Recorded[]): Postponement {
+  return new Postponement(
+    requests.flatMap((recorded) => delaysOf(context, recorded)).map(({ dueAt }) => dueAt),
+  );
+}
+
+/** The requests that leave work which is due within the time that the search waits, the earliest first. */
+export function withDelays(
+  context: Context,
+  recording: readonly Recorded[],
+): { readonly recorded: Recorded; readonly dueAt: number }[] {
   const due = recording.flatMap((recorded) => {
     const times = delaysOf(context, recorded).filter(
       ({ dueAt }) => dueAt - recorded.changes.endedAt <= delayMsMax,
     );
     return times.length === 0 ? [] : { recorded, dueAt: Math.max(...times.map(({ dueAt }) => dueAt)) };
   });
-  for (const { recorded, dueAt } of due.sort((a, b) => a.dueAt - b.dueAt)) {
+  return due.sort((a, b) => a.dueAt - b.dueAt);
+}
+
+/**
+ * Sets `work.delayed` of the requests that have any. Time cannot be turned back, and sessions expire as it passes, so
+ * this follows the search of everything else.
+ * @returns how many of them the budget has left.
+ */
+export function* findDelayedWork(context: Context, recording: readonly Recorded[], gaps: Gaps): Task<number> {
+  const { run, log, data, service, background, budget } = context;
+  const due = withDelays(context, recording);
+  for (const [done, { recorded, dueAt }] of due.entries()) {
+    if (budget.isOver) return due.length - done;
     log.attribute(undefined);
     yield* service.start();
     yield* background.skip((dueAt - wallMs(run.now)) * millisecond + second);
-    yield* findWork(context, recorded, "delayed", shapes);
+    const base = data.postponed(
+      recorded.settled,
+      postponementOf(context, recording.slice(0, recorded.index)),
+    );
+    yield* findWork(context, recorded, "delayed", base);
     for (const job of log.queues.jobsIn(changedRows(recorded.base, yield* data.capture())))
       if (job.state === "waiting" && job.dueAt <= dueAt) noteUntaken(job.queue, recorded, gaps);
   }
+  return 0;
 }
 
 /** Notes the jobs that no worker takes, and those for which the search does not wait. */
@@ -114,16 +156,21 @@ function* findWork(
   context: Context,
   recorded: Recorded,
   kind: "slow" | "delayed",
-  shapes: Set<string>,
+  base: State,
+  shapes: Set<string> = new Set(),
 ): Task {
   const { run, log, data, service, background } = context;
   log.attribute(undefined);
   yield* background.flush(recordingQuiet);
   yield* service.start();
   background.hold();
-  yield* data.restore(recorded.settled);
+  yield* data.restore(base);
   log.clear();
-  const earlier = [...allStepsOf(recorded), ...slowPollsAfter(context, recorded)];
+  // The delayed job of a queue needs no slow worker, whose work would be taken for the job's.
+  const earlier =
+    kind === "delayed" && recorded.waitingJobs.length > 0
+      ? allStepsOf(recorded).filter((step) => !log.workers.isSlow(step))
+      : [...allStepsOf(recorded), ...slowPollsAfter(context, recorded)];
   const tasks = yield* background.drain({
     quiet: recordingQuiet,
     owners: ["A"],
@@ -131,9 +178,8 @@ function* findWork(
     wait: promptPeriodMax,
   });
   const steps = log.steps.filter(({ by }) => by !== undefined);
-  // The data also holds what earlier requests have left for the workers.
+  // The data also holds what earlier requests have left for slow workers.
   const isNew = steps.some((step) => log.isBusiness(step) && !shapes.has(step.shape));
-  if (isNew)
-    recorded.work[kind] = { kind, steps, base: recorded.settled, tasks, quiet: quietAfter(run.now, steps) };
+  if (isNew) recorded.work[kind] = { kind, steps, base, tasks, quiet: quietAfter(run.now, steps) };
   for (const { shape } of steps) shapes.add(shape);
 }

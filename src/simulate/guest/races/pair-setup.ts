@@ -1,5 +1,6 @@
 /** Turns the plan of a pair into what is run. */
 import type { Caches } from "./caches.ts";
+import type { State } from "./data.ts";
 import type { Pair } from "./pair.ts";
 import { credentialsOf, type PairPlan } from "./pairs.ts";
 import type { Recorded } from "./recorder.ts";
@@ -12,12 +13,14 @@ export interface Setting {
   readonly caches: Caches;
   readonly renewed: readonly string[];
   readonly restarts: boolean;
+  /** Keeps all delayed work in a state from falling due. */
+  postponed(state: State): State;
 }
 
 /** @returns undefined if this recording lacks the work that the plan names. */
 export function pairOf(
   plan: PairPlan,
-  { recording, service, caches, renewed, restarts }: Setting,
+  { recording, service, caches, renewed, restarts, postponed }: Setting,
 ): Pair | undefined {
   const { a, b, from, as } = plan;
   const { of = a, kind, role, replays } = plan.work ?? {};
@@ -46,7 +49,7 @@ export function pairOf(
     },
     origins: { A: `request ${a + 1}${again}${waiting}${start}`, B: `request ${b + 1}${user}` },
     isDouble: a === b && as === undefined && (role === undefined || role === "pending"),
-    base: pending?.base ?? at(from).base,
+    base: pending?.kind === "delayed" ? pending.base : postponed(pending?.base ?? at(from).base),
     prelude: [
       ...(pending?.kind === "continuation" ? [at(of)] : []),
       ...(replays ? recording.slice(of + 1, role === "side" ? b : a).filter(({ status }) => status > 0) : []),

@@ -21,6 +21,8 @@ const pgBossStates: Readonly<Record<string, Job["state"]>> = {
 };
 
 export class Queues {
+  /** The queues to which a schedule of pg-boss adds jobs. */
+  scheduled: ReadonlySet<string> = new Set();
   /** Of the Redis keys of each queue, such as `cache:bull:mail:`. Applications choose their own. */
   private readonly prefixes = new Set<string>();
 
@@ -64,6 +66,7 @@ export class Queues {
     if ("start_after" in cells && !/\.archive$/.test(table)) {
       const [queue, state] = [`${cells["name"]}`, pgBossStates[`${cells["state"]}`]];
       if (state === undefined || queue.startsWith("__pgboss__")) return undefined;
+      if ((state === "waiting" || state === "running") && this.scheduled.has(queue)) return undefined;
       return { queue, state, dueAt: Date.parse(`${cells["start_after"]}`) };
     }
     if (!("run_at" in cells && "payload" in cells)) return undefined;

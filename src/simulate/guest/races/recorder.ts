@@ -4,14 +4,14 @@ import { requestLine } from "../net/http-log.ts";
 import type { StreamEnd } from "../net/interceptor.ts";
 import { clientName } from "../run/timeline.ts";
 import { decodeRecord } from "../tls/handshake.ts";
-import { type Aftermath, recordAftermath } from "./aftermath.ts";
+import { type Aftermath, pauseMax, recordAftermath } from "./aftermath.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type RowChanges, type State, tablesOf } from "./data.ts";
 import { tablesWithNewTimesOnly } from "./effects.ts";
 import { type HttpRequest, MessageReader } from "./http-message.ts";
 import { GeneratedIds, routeOf } from "./names.ts";
 import type { Job } from "./queues.ts";
-import { isExtension } from "./steps.ts";
+import { isExtension, quietMin } from "./steps.ts";
 import { StoreError } from "./stores/store.ts";
 import { type Task, until } from "./task.ts";
 
@@ -24,6 +24,8 @@ export interface Recorded extends Aftermath {
   readonly status: number;
   /** The body of its response. */
   readonly response: string;
+  /** How long it took until its response, or 0 if it has waited for a job. */
+  readonly ownDuration: Micros;
   /** The data before it, and after its work. */
   readonly base: State;
   readonly settled: State;
@@ -97,8 +99,8 @@ export class Recorder {
     );
     while (end === undefined && recorded.length < count) {
       const { clientWithin } = run.plan;
-      // The script may wait for a worker.
-      background.letRun();
+      // The script may wait for a worker. What that worker finds now is not the next request's work.
+      yield* background.flush(quietMin);
       if (!(yield* until(run, clientWithin, () => end !== undefined || this.waiting.length > 0))) {
         const message = `The script has neither returned nor sent a request for ${clientWithin / second} s`;
         end = { kind: "timeout", message, detail: "Give each wait a timeout, or raise `timeoutSeconds`." };
@@ -122,7 +124,7 @@ export class Recorder {
 
   private *recordNext(earlier: readonly Recorded[], hasFailed: () => boolean): Task<Recorded | undefined> {
     const index = earlier.length;
-    const { run, data, log, secrets, background } = this.context;
+    const { run, data, log, secrets, background, timers } = this.context;
     const { end, release, heldAt } = this.waiting.shift() as Recorder["waiting"][number];
     background.hold();
     const base = yield* data.capture();
@@ -143,6 +145,7 @@ export class Recorder {
     yield* background.waitFor(() => response.status !== undefined || hasFailed());
     yield* background.waitFor(() => response.isComplete || hasFailed(), bodyWithin);
     const { writtenAt } = this;
+    const ownDuration = response.isComplete && !log.work.some(({ isPoll }) => isPoll) ? run.now - sentAt : 0;
     const [method = "", path = ""] = sent.startLine.split(" ");
     const target = { host: end.peer, port: end.dialledPort ?? 0, isTls: this.secure.has(end) };
     const request = { ...target, method, path, headers: sent.headers, body: sent.body };
@@ -152,6 +155,7 @@ export class Recorder {
     const newTables = yield* this.watchNewTables(route, earlier);
     const aftermath = yield* recordAftermath(this.context, base, writtenAt > sentAt ? writtenAt : run.now);
     const { steps } = aftermath;
+    timers.noteRequest(route, sentAt, pauseMax);
     secrets.learn(response);
     const body = response.body.toString();
     this.generatedIds.learn(`${path} ${request.body.toString()}`, body);
@@ -167,7 +171,17 @@ export class Recorder {
       method !== "GET" && newTables.length > 0 && !newTables.some((table) => changed.has(table));
     const waitingJobs = log.queues.jobsIn(all).filter(({ state }) => state === "waiting");
     const effects = { base, settled, changed, renewed, changes, waitingJobs };
-    return { ...aftermath, ...effects, index, request, route, isUnobserved, status, response: body };
+    return {
+      ...aftermath,
+      ...effects,
+      index,
+      request,
+      route,
+      ownDuration,
+      isUnobserved,
+      status,
+      response: body,
+    };
   }
 
   /** A service may open its database, or create and alter its tables, when a request needs that. @returns those tables. */

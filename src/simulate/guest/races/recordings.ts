@@ -5,9 +5,11 @@ import { Caches, findCaches } from "./caches.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type State, tablesOf } from "./data.ts";
 import { changedColumns } from "./effects.ts";
-import { findSlowWork } from "./late-work.ts";
+import { findSlowWork, postponementOf } from "./late-work.ts";
+import { Postponement } from "./postponement.ts";
 import { type Recorded, Recorder, type ScriptFailure } from "./recorder.ts";
 import { renewedTables } from "./renewals.ts";
+import { type Schedule, schedulesIn } from "./schedules.ts";
 import { quietMin, type Step } from "./steps.ts";
 import type { Row } from "./stores/store.ts";
 import { sleep, type Task } from "./task.ts";
@@ -18,7 +20,8 @@ export class Recordings {
   /** The first recording, which is complete, and the one in use, which may have been stopped early. */
   script: readonly Recorded[] = [];
   current: readonly Recorded[] = [];
-  /** Both are derived from `current`. */
+  /** These three are derived from `current`. */
+  postponement: Postponement = new Postponement([]);
   caches: Caches = new Caches([], new Set());
   renewed: readonly string[] = [];
   /** Both are derived from `script`. The background tables are those that only the idle service writes. */
@@ -28,6 +31,9 @@ export class Recordings {
   tickingColumns: ReadonlySet<string> = new Set();
   /** The tables that work has written long after the last response, so that its request is unknown. */
   strayTables: readonly string[] = [];
+  schedules: readonly Schedule[] = [];
+  /** How many requests may have slow work that the budget has left no time to look for. */
+  unexplored = 0;
   private readonly context: Context;
   private origin: State = new Map();
 
@@ -37,21 +43,26 @@ export class Recordings {
 
   /** @param hasSucceeded called as soon as the script has. */
   *recordFirst(hasSucceeded: () => void): Task<ScriptFailure | undefined> {
-    const { data, log } = this.context;
-    const beforeIdle = yield* data.capture();
+    const { run, data, log, timers } = this.context;
+    const [beforeIdle, idleFrom] = [yield* data.capture(), run.now];
     let early = beforeIdle;
     yield* log.watchIdle(function* () {
       early = yield* data.capture();
     });
+    timers.noteIdle((run.now - idleFrom) / 2);
     this.origin = yield* data.capture();
+    this.schedules = yield* schedulesIn(data.stores);
+    log.queues.scheduled = new Set(this.schedules.map(({ name }) => name));
     const recording = yield* new Recorder(this.context).record();
+    timers.isWatching = false;
     if (!Array.isArray(recording)) return this.explained(recording);
     hasSucceeded();
     this.script = recording;
+    log.workers.shapesOfWork = new Set(recording.flatMap(allStepsOf).map(({ shape }) => shape));
     const stray = yield* this.watchStrayWork();
     yield* data.generateIdsFor("replaying");
     this.cacheTables = yield* findCaches(this.context, recording);
-    yield* findSlowWork(this.context, recording);
+    this.unexplored = yield* findSlowWork(this.context, recording);
     this.use(recording);
     const steps = recording.flatMap(allStepsOf);
     const isUnexplained = ({ shape }: Step): boolean => steps.every((step) => step.shape !== shape);
@@ -88,10 +99,8 @@ export class Recordings {
     const isAlike = ({ index, request, status }: Recorded): boolean =>
       request.method === this.script[index]?.request.method && status === this.script[index].status;
     if (!Array.isArray(recording) || recording.length < count || !recording.every(isAlike)) return false;
-    yield* findSlowWork(
-      this.context,
-      recording.filter(({ index }) => this.script[index]?.work.slow),
-    );
+    const hadSlowWork = ({ index }: Recorded): boolean => this.script[index]?.work.slow !== undefined;
+    if ((yield* findSlowWork(this.context, recording, hadSlowWork)) > 0) return false;
     this.use(recording);
     return true;
   }
@@ -110,6 +119,7 @@ export class Recordings {
 
   private use(recording: readonly Recorded[]): void {
     this.current = recording;
+    this.postponement = postponementOf(this.context, recording);
     this.caches = new Caches(recording, this.cacheTables);
     this.renewed = [...renewedTables(recording)];
   }

@@ -1,14 +1,16 @@
 /** Records the script, and examines its pairs. State in memory gets up to two more chances. */
 import type { RacePlan } from "../protocol.ts";
 import { tasksPerDrainMax } from "./background.ts";
+import { BudgetExceeded } from "./budget.ts";
 import type { Context } from "./context.ts";
 import { CrashExamination } from "./crashes.ts";
+import type { State } from "./data.ts";
 import { Examination } from "./examination.ts";
 import { Exclusions } from "./exclusions.ts";
 import { Findings, routesIn } from "./findings.ts";
 import { FollowUps } from "./follow-ups.ts";
 import { Gaps } from "./gaps.ts";
-import { findDelayedWork, noteUnreachableWork } from "./late-work.ts";
+import { findDelayedWork, noteUnreachableWork, withDelays } from "./late-work.ts";
 import type { Ledger, Verdict } from "./ledger.ts";
 import { labelOf, labelOfWork } from "./pair.ts";
 import { pairOf } from "./pair-setup.ts";
@@ -34,7 +36,6 @@ export class Search {
   private readonly context: Context;
   private readonly plan: RacePlan;
   private readonly onProgress: () => void;
-  private deadline: number;
   private readonly exclusions: Exclusions;
   private readonly ledger: Ledger;
   private readonly recordings: Recordings;
@@ -44,16 +45,16 @@ export class Search {
   /** Every pair that has been planned is in `open` or `postponed`, or counted as tried, skipped or not judged. */
   private readonly open = new Set<OpenPair>();
   private postponed: OpenPair[] = [];
+  /** The requests whose delayed work has not been looked for. Each counts as a pair that remains. */
+  private delaysLeft = 0;
   private tried = 0;
   private skipped = 0;
   private readonly notJudged: string[] = [];
 
-  /** @param startedAt the real time at which the budget began. */
-  constructor(context: Context, plan: RacePlan, startedAt: number, onProgress: () => void) {
+  constructor(context: Context, plan: RacePlan, onProgress: () => void) {
     this.context = context;
     this.plan = plan;
     this.onProgress = onProgress;
-    this.deadline = startedAt + (plan.budgetMs ?? Number.POSITIVE_INFINITY);
     this.exclusions = new Exclusions(plan.ignore);
     const callees = context.run.plan.hosts.filter(({ standIn }) => standIn).map(({ name }) => name);
     const { isExcluded } = this.exclusions;
@@ -90,7 +91,7 @@ export class Search {
         tried,
         skipped,
         notJudged: [...new Set(notJudged)],
-        remaining: this.open.size + this.postponed.length,
+        remaining: this.open.size + this.postponed.length + this.unexplored,
       },
       trials: ledger.trials,
       work: [...this.searchedWork].sort(),
@@ -133,16 +134,15 @@ export class Search {
       ledger.gaps.add("crashes", "The service keeps its SQLite database in memory. Give it a file.");
 
     // Delayed jobs and crashes come last, but a budget must not go to the other pairs alone.
-    const { deadline } = this;
-    if (isCrashing || recording.some(({ waitingJobs }) => waitingJobs.length > 0))
-      this.deadline -= (this.plan.budgetMs ?? 0) * lastPhasesShare;
+    this.delaysLeft = withDelays(context, recording).length;
+    if (isCrashing || this.delaysLeft > 0) context.budget.reserve(lastPhasesShare);
     yield* this.complete(pairs, true);
-    this.deadline = deadline;
+    context.budget.reserve(0);
     this.postponed = [...this.open];
     this.open.clear();
     if (!this.isOver) {
       if (recordings.current.length < recording.length) yield* recordings.recordAll();
-      yield* findDelayedWork(context, recordings.current, ledger.gaps);
+      this.delaysLeft = yield* findDelayedWork(context, recordings.current, ledger.gaps);
       yield* this.complete(planner().work(["delayed"]), false);
     }
     if (isCrashing) yield* this.complete(planner().crashes(), true);
@@ -172,6 +172,9 @@ export class Search {
   }
 
   private noteUnrecorded(): void {
+    this.context.timers.addGapsTo(this.ledger.gaps);
+    for (const { name, isFrequent } of this.recordings.schedules)
+      if (!isFrequent) this.ledger.gaps.addSchedule(`the schedule ${name}`);
     for (const table of this.recordings.strayTables)
       this.ledger.gaps.add(
         `some late writes to ${table}`,
@@ -200,8 +203,7 @@ export class Search {
       if (isCrash) this.ledger.gaps.add("some crashes, or all", reason);
       else if (label !== undefined && !this.searchedWork.has(label)) this.ledger.gaps.add(label, reason);
     }
-    if (this.isOver && this.script.some(({ waitingJobs, work }) => waitingJobs.length > 0 && !work.delayed))
-      this.ledger.gaps.add("delayed jobs", reason);
+    if (this.unexplored > 0) this.ledger.gaps.add("some later jobs", reason);
   }
 
   private noteRefusals(): void {
@@ -219,13 +221,17 @@ export class Search {
     return this.recordings.script;
   }
 
+  private get unexplored(): number {
+    return this.recordings.unexplored + this.delaysLeft;
+  }
+
   /** Whether a restart loses data. */
   private get isInMemory(): boolean {
     return this.context.data.stores.some(({ isInMemory }) => isInMemory);
   }
 
   private get isOver(): boolean {
-    return performance.now() > this.deadline || this.ledger.findings.hasWanted;
+    return this.context.budget.isOver || this.ledger.findings.hasWanted;
   }
 
   private enqueue(plan: OpenPair): void {
@@ -257,6 +263,7 @@ export class Search {
       if (this.isOver) return;
       const known = hopeless.get(plan.a) ?? hopeless.get(plan.b);
       if (known === undefined && (yield* this.attempt(plan, true, reasons))) continue;
+      if (this.isOver) return;
       const reason = known ?? reasons.get(plan) ?? "";
       if (isPlainDouble(plan)) hopeless.set(plan.a, reason);
       this.giveUp(plan, reason);
@@ -265,7 +272,13 @@ export class Search {
 
   /** @returns false if the pair stays open. */
   private *attempt(plan: OpenPair, restarts: boolean, reasons: Map<OpenPair, string>): Task<boolean> {
-    const verdict = yield* this.examine(plan, restarts);
+    let verdict: Verdict;
+    try {
+      verdict = yield* this.examine(plan, restarts);
+    } catch (error) {
+      if (error instanceof BudgetExceeded) return false;
+      throw error;
+    }
     if (verdict.type === "unrepeatable") reasons.set(plan, verdict.reason);
     else {
       this.open.delete(plan);
@@ -289,8 +302,9 @@ export class Search {
 
   private *examine(plan: OpenPair, restarts: boolean): Task<Verdict> {
     const { context, ledger } = this;
-    const { current: recording, caches, renewed } = this.recordings;
-    const setting = { recording, caches, renewed, restarts, service: context.service };
+    const { current: recording, caches, renewed, postponement } = this.recordings;
+    const postponed = (state: State): State => context.data.postponed(state, postponement);
+    const setting = { recording, caches, renewed, restarts, postponed, service: context.service };
     let pair = lastOf(plan) < recording.length ? pairOf(plan, setting) : undefined;
     if (pair === undefined) return { type: "unrepeatable", reason: "the script cannot be run again" };
     if (plan.isCrash) return yield* new CrashExamination(context, pair, ledger).run();

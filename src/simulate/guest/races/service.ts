@@ -38,9 +38,7 @@ export class Service {
     this.run = run;
     this.supervisors = supervisors;
     this.sender = sender;
-    this.hosts = run.plan.hosts.filter(
-      ({ database, standIn }) => database === undefined && standIn === undefined,
-    );
+    this.hosts = serviceHostsOf(run);
   }
 
   includes(host: string): boolean {
@@ -120,6 +118,10 @@ export class Service {
     });
     return answer;
   }
+}
+
+export function serviceHostsOf({ plan }: RunState): HostPlan[] {
+  return plan.hosts.filter(({ database, standIn }) => database === undefined && standIn === undefined);
 }
 
 export function isSuccess(status: number): boolean {

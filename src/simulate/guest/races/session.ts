@@ -6,6 +6,7 @@ import type { RunState } from "../run/run-state.ts";
 import type { Supervisor } from "../run/supervisor.ts";
 import { clientName } from "../run/timeline.ts";
 import { Background } from "./background.ts";
+import { Budget } from "./budget.ts";
 import type { Context } from "./context.ts";
 import { Data } from "./data.ts";
 import { Gate } from "./gate.ts";
@@ -15,19 +16,21 @@ import { Service } from "./service.ts";
 import { StepLog } from "./step-log.ts";
 import { StoreError } from "./stores/store.ts";
 import { resultOf, sleep, startTask, type Task } from "./task.ts";
+import { Timers } from "./timers.ts";
 
 /** What a service does right after it has begun to listen is not background work. */
 const startUpMicros = 2_000_000;
 
 export class RaceSession {
-  readonly gate: Gate = new Gate();
+  readonly gate: Gate = new Gate((timer) => this.timers.add(timer));
   readonly data: Data;
   hasStarted = false;
   private readonly run: RunState;
   private readonly plan: RacePlan;
   private readonly onProgress: (progress: RaceProgress) => void;
   private readonly secrets = new Secrets();
-  private readonly startedAt = performance.now();
+  private readonly budget: Budget;
+  private readonly timers: Timers;
   /** Set once the script has succeeded. */
   private searching: Context | undefined;
 
@@ -36,6 +39,8 @@ export class RaceSession {
     this.plan = plan;
     this.onProgress = onProgress;
     this.data = new Data(run);
+    this.budget = new Budget(plan.budgetMs);
+    this.timers = new Timers(run);
   }
 
   /** Called after the setup, in place of the client. */
@@ -70,13 +75,25 @@ export class RaceSession {
   }
 
   private *search(machine: ClientMachine, supervisors: ReadonlyMap<string, Supervisor>): Task {
-    const { run, data, gate, secrets } = this;
+    const { run, data, gate, secrets, budget, timers } = this;
     const service = new Service(run, supervisors, yield* resultOf<Guest>(machine.startIdle));
     const log = new StepLog(run, data.stores);
     const background = new Background(run, log);
-    const context: Context = { run, machine, service, data, gate, log, background, secrets, exits: [] };
+    const context: Context = {
+      run,
+      machine,
+      service,
+      data,
+      gate,
+      log,
+      background,
+      secrets,
+      budget,
+      timers,
+      exits: [],
+    };
     let sentVersion = 0;
-    const search: Search = new Search(context, this.plan, this.startedAt, () => {
+    const search: Search = new Search(context, this.plan, () => {
       const { findings, ...counts } = search.result;
       this.onProgress(
         secrets.masked(search.findingsVersion === sentVersion ? counts : { ...counts, findings }),

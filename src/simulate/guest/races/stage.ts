@@ -43,8 +43,9 @@ export class Stage {
 
   /** Begins a run. No background work starts until it is drained. */
   *reset(): Task {
-    const { data, service, log, exits, run, background } = this.context;
+    const { data, service, log, exits, run, background, budget } = this.context;
     const { base, restarts, prelude, pending, recorded } = this.pair;
+    budget.check();
     log.attribute(undefined);
     yield* background.flush(this.quiet);
     yield* service.start();
@@ -54,7 +55,7 @@ export class Stage {
     }
     // A start may write, too.
     if (yield* service.start()) yield* background.drain({ quiet: quietMin, owners: [] });
-    background.hold();
+    background.hold(Math.max(...[recorded.A, recorded.B, ...prelude].map(({ ownDuration }) => ownDuration)));
     this.pollPeriod = yield* background.alignWithPolls([
       ...recorded.A.steps,
       ...recorded.B.steps,

@@ -33,6 +33,8 @@ export class Workers {
   readonly requests: Set<object> = new Set();
   /** Set while the script is recorded. Only then is it known that no earlier work keeps a worker busy. */
   isRecording = false;
+  /** The shapes of the steps that requests have caused in the script, once that has been recorded. */
+  shapesOfWork: ReadonlySet<string> | undefined;
   private readonly time: Time;
   /** By shape. */
   private readonly routines = new Map<string, Routine>();
@@ -78,9 +80,14 @@ export class Workers {
   /** A request may send the same statement as a slow worker, so that one counts only when it is due. */
   isRoutine({ shape, isBlocking, host }: Call): boolean {
     const routine = this.routines.get(shape);
-    if (!routine?.hosts.has(host)) return isBlocking === true;
-    if (routine.isShared && this.requests.size > 0) return false;
-    if (routine.step.isOfQueue) return true;
+    if (routine === undefined) return isBlocking === true;
+    const isIdle = this.requests.size === 0;
+    // The hosts of a queue take turns with its upkeep.
+    if (!routine.hosts.has(host))
+      return isBlocking === true || (routine.step.isOfQueue && (isIdle || routine.step.writes.length === 0));
+    if (routine.isShared && !isIdle) return false;
+    // Restored data may hold the job of a schedule, which then runs before it is due.
+    if (routine.step.isOfQueue || (isIdle && this.shapesOfWork?.has(shape) === false)) return true;
     const elapsed = this.time.now - routine.sentAt;
     return routine.period <= promptPeriodMax || elapsed < roundMax || elapsed > routine.period / 2;
   }

@@ -33,6 +33,48 @@ const habits = {
     return { order: () => one("insert into jobs values (now())"), cancel };
   },
   stray: () => ({ order: cancel, cancel: () => void setTimeout(one, 20_000, "update totals set n = n + 1") }),
+  // The work begins after the search has stopped watching for it.
+  late: () => ({ order: () => void setTimeout(ship, 600_000), cancel }),
+  hourly() {
+    setInterval(ship, 3_600_000);
+    return { order: isPaid, cancel };
+  },
+  async "nightly-schedules"() {
+    const queue = new Queue("reports", { connection });
+    await queue.upsertJobScheduler("often", { pattern: "* * * * *" });
+    await queue.upsertJobScheduler("bull", { pattern: "0 3 * * *" });
+    const boss = new (await import("pg-boss")).PgBoss(process.env.DATABASE_URL);
+    await boss.start();
+    for (const [name, cron] of Object.entries({ boss: "0 3 * * *", minutely: "* * * * *" })) {
+      await boss.createQueue(name);
+      await boss.schedule(name, cron);
+    }
+    const { run } = await import("graphile-worker");
+    await run({ pgPool: pool, crontab: "0 3 * * * graphile", taskList: { graphile: ship } });
+    return { order: isPaid, cancel };
+  },
+  // Correct: the order's job is delayed, and would fall due while the other pairs run.
+  expiry() {
+    void poll(() => one("update totals set version = version + 1"));
+    async function count() {
+      await one("select n from totals");
+      await sleep(3_000);
+      await one("update totals set n = n + 1");
+    }
+    return { order: () => one("insert into jobs values (now() + interval '1 minute')"), cancel: count };
+  },
+  // A schedule of pg-boss ships the orders that a request has released.
+  async cron() {
+    const boss = new (await import("pg-boss")).PgBoss(process.env.DATABASE_URL);
+    await boss.start();
+    await boss.createQueue("ship");
+    await boss.schedule("ship", "* * * * *");
+    await boss.work("ship", async () => {
+      if (await one("select 1 from orders, totals where status = 'paid' and version = 1"))
+        await one("update orders set status = 'shipped'");
+    });
+    return { order: () => one("update totals set version = 1"), cancel };
+  },
   // A gauge sends the same statement as the request.
   gauge() {
     const read = () => one("select n from totals");

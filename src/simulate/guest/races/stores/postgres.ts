@@ -1,10 +1,11 @@
 /** One database of a PostgreSQL host. Triggers copy each change to a journal, in the same transaction. */
 
 import type { QueryResult } from "../../protocol.ts";
+import type { Postponement } from "../postponement.ts";
 import { resultOf, type Task } from "../task.ts";
 import { type Catalog, catalogQueries, userRelations } from "./postgres-catalog.ts";
 import { PostgresFootprints } from "./postgres-footprints.ts";
-import { type Changes, type Footprint, type Item, type Store, StoreError } from "./store.ts";
+import { type Changes, type Footprint, type Item, type Row, type Store, StoreError } from "./store.ts";
 
 export type Ask = (
   statement: string,
@@ -135,12 +136,7 @@ export class PostgresStore implements Store<StoredRow> {
 
   *takeChanges(): Task<Changes<StoredRow>> {
     const entries = yield* select<JournalEntry>(this.ask, "select * from quorumlog_races.take()");
-    const rowOf = ({ name, literal, cells }: JournalEntry): StoredRow => ({
-      id: `${name} ${literal}`,
-      relation: name,
-      literal,
-      rows: () => [{ table: this.nameOf(name), cells }],
-    });
+    const rowOf = ({ name, literal, cells }: JournalEntry): StoredRow => this.storedRow(name, literal, cells);
     return {
       removed: entries.filter((entry) => !entry.is_added).map(rowOf),
       added: entries.filter((entry) => entry.is_added).map(rowOf),
@@ -162,6 +158,24 @@ export class PostgresStore implements Store<StoredRow> {
       yield* select(this.ask, "select quorumlog_races.apply($1)", [JSON.stringify([...tables.values()])]);
   }
 
+  postponed(row: StoredRow, postponement: Postponement): StoredRow {
+    const literal = postponement.inText(row.literal);
+    if (literal === row.literal) return row;
+    const cells = postponement.inText(JSON.stringify(row.rows()[0]?.cells));
+    return this.storedRow(row.relation, literal, JSON.parse(cells));
+  }
+
+  *rowsIn(tables: RegExp): Task<Row[]> {
+    const rows: Row[] = [];
+    for (const { name } of yield* select<{ name: string }>(this.ask, listLayouts)) {
+      const table = this.nameOf(name);
+      if (!tables.test(table)) continue;
+      const all = yield* select<Pick<Row, "cells">>(this.ask, `select to_jsonb(t.*) as cells from ${name} t`);
+      rows.push(...all.map(({ cells }) => ({ table, cells })));
+    }
+    return rows;
+  }
+
   footprint(text: string): Footprint {
     return this.footprints?.of(text) ?? { shape: text, reads: [], writes: [], locks: [], unknown: "writes" };
   }
@@ -175,6 +189,15 @@ export class PostgresStore implements Store<StoredRow> {
         ? `select setval(seqrelid, coalesce(value, start), value is not null) from ${sequences}`
         : `select setval(seqrelid, ${next}) from ${sequences} where seqmax - ${sequenceGap} > ${next}`,
     );
+  }
+
+  private storedRow(relation: string, literal: string, cells: Row["cells"]): StoredRow {
+    return {
+      id: `${relation} ${literal}`,
+      relation,
+      literal,
+      rows: () => [{ table: this.nameOf(relation), cells }],
+    };
   }
 
   private nameOf(relation: string): string {

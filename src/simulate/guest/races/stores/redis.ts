@@ -3,6 +3,7 @@
 import { deserialize, serialize } from "node:v8";
 import type { Entry, Keyspace, Mutation } from "../../databases/redis/library-types.ts";
 import { keyPattern } from "../names.ts";
+import type { Postponement } from "../postponement.ts";
 import type { Task } from "../task.ts";
 import { type RedisCommands, RedisFootprints } from "./redis-footprints.ts";
 import type { Changes, Footprint, Item, Row, Store } from "./store.ts";
@@ -99,6 +100,19 @@ export class RedisStore implements Store<StoredKey> {
     this.changed.clear();
   }
 
+  postponed(stored: StoredKey, postponement: Postponement): StoredKey {
+    const value: Value = deserialize(stored.value);
+    if (value.type !== "zset") return stored;
+    const due = [...value.members.values()].filter(({ score }) => postponement.inNumber(score) !== score);
+    for (const member of due) member.score = postponement.inNumber(member.score);
+    return due.length === 0 ? stored : this.storedKey(stored.slot, serialize(value), stored.ttlMs);
+  }
+
+  *rowsIn(tables: RegExp): Task<Row[]> {
+    const keys = this.known.values().filter(({ slot }) => tables.test(this.tableOf(this.locate(slot)[1])));
+    return keys.flatMap((key) => key.rows()).toArray();
+  }
+
   /** The time to live of each key that has been written since `takeChanges`, by table. */
   newExpiries(): { readonly table: string; readonly ttlMs: number }[] {
     return [...this.changed].flatMap((slot) => {
@@ -127,14 +141,21 @@ export class RedisStore implements Store<StoredKey> {
     return keyspace.entries.get(key.toString("hex"));
   }
 
-  private remember(slot: Slot, { key, value, expiresAt }: Entry): StoredKey {
-    const bytes = serialize(value);
-    const expires = expiresAt !== undefined;
-    const stored: StoredKey = {
+  private remember(slot: Slot, { value, expiresAt }: Entry): StoredKey {
+    const ttlMs = expiresAt === undefined ? undefined : Math.max(1, expiresAt - this.data.nowMs());
+    const stored = this.storedKey(slot, serialize(value), ttlMs);
+    this.known.set(slot, stored);
+    return stored;
+  }
+
+  private storedKey(slot: Slot, bytes: Buffer, ttlMs: number | undefined): StoredKey {
+    const [, key] = this.locate(slot);
+    const expires = ttlMs !== undefined;
+    return {
       id: `${slot} ${expires} ${bytes.toString("latin1")}`,
       slot,
       value: bytes,
-      ttlMs: expires ? Math.max(1, expiresAt - this.data.nowMs()) : undefined,
+      ttlMs,
       rows: (): Row[] =>
         elementsOf(deserialize(bytes)).map((element) => ({
           table: this.tableOf(key),
@@ -142,8 +163,6 @@ export class RedisStore implements Store<StoredKey> {
           expires,
         })),
     };
-    this.known.set(slot, stored);
-    return stored;
   }
 }
 

@@ -1,4 +1,5 @@
 /** What the search needs from each place that holds data. */
+import type { Postponement } from "../postponement.ts";
 import type { Task } from "../task.ts";
 
 /** The unit in which data is compared. Redis keys and calls to stand-ins are presented as rows too. */
@@ -54,6 +55,10 @@ export interface Store<Own extends Item = Item> {
    * @throws StoreError without an effect, also if the service has written since.
    */
   apply(changes: Changes<Own>): Task;
+  /** @returns the item with later due times, or an equal one if it has none. */
+  postponed?(item: Own, postponement: Postponement): Own;
+  /** All rows of these tables, whether or not they have changed. */
+  rowsIn?(tables: RegExp): Task<Row[]>;
   footprint(text: string, values: readonly unknown[]): Footprint;
   /** `recording` makes the store generate the ids that it did at first, and `replaying` ids that it never has. */
   generateIdsFor?(phase: "recording" | "replaying"): Task;
