@@ -54,6 +54,8 @@ export class Examination {
   private readonly experiments: Experiment[] = [];
   /** The other orders of whole requests and tasks. They are run only once a trial differs from the serial runs. */
   private references: Outcome[] | undefined;
+  /** Whether a worker has taken the jobs of both sides with one poll. */
+  private hasBatches = false;
   /** By subject. They count only if the pair has no finding. */
   private readonly gaps = new Map<string, string>();
 
@@ -207,6 +209,7 @@ export class Examination {
       const repeat = (): Task<Trial> => this.runner.batched(point, usual);
       const trial = yield* this.experiment({ side: "A", stall: 0, isOfMemory: false, repeat });
       if (trial?.other !== "worked") break;
+      this.hasBatches = true;
     }
     if (!hasMet())
       this.gaps.set(
@@ -280,8 +283,12 @@ export class Examination {
         references.push(yield* runner.serial("A", { tasksMax }));
       if (hasContinuation && pair.work.B === undefined)
         references.push(yield* runner.serial("B", { isLastFirst: true }));
-      for (const point of plan.boundaries)
+      for (const point of plan.boundaries) {
         references.push(yield* runner.interleaved(point, serial, { withWork: true }));
+        // The jobs of a batch may run in either order.
+        if (this.hasBatches && point.holds !== "nothing")
+          references.push(yield* runner.batched(point, (serial[0] as SerialRun).traces.A));
+      }
     } else if (pair.work.B === undefined) {
       const isLater = ({ traces }: SerialRun, step: Step): boolean =>
         step.by !== undefined &&
