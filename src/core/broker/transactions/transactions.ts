@@ -46,7 +46,7 @@ export class Transactions {
 
   /**
    * Succeeds only if the transaction has the requested decision, whichever request made it. The exception is a rollback
-   * that answers a check, which is provisional: a checker cannot tell a local transaction that has failed from one that
+   * that answers a check, which is provisional: a checker cannot distinguish a failed local transaction from one that
    * is still running, and a remoting producer would not learn that its commit was refused.
    */
   end(fields: Fields, reply: Reply): void {
