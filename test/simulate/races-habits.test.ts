@@ -27,6 +27,7 @@ create table totals as select 1500000000::int8 as n, 0 as version;`;
   const findings = {
     delay: ["a delayed job of the service's own queue", "POST /order (later job): orders"],
     cron: ["a job that a schedule starts every minute", "POST /order (later job): orders"],
+    shared: ["a delayed job in the queue of a schedule", "POST /order (later job): orders"],
     pause: ["a job that pauses for seconds", "POST /order (job): orders"],
     webhook: [
       "work after a response that the second request would skip",

@@ -92,7 +92,10 @@ export function* findDelayedWork(context: Context, recording: readonly Recorded[
       postponementOf(context, recording.slice(0, recorded.index)),
     );
     yield* findWork(context, recorded, "delayed", base);
-    for (const job of log.queues.jobsIn(changedRows(recorded.base, yield* data.capture())))
+    for (const job of log.queues.jobsIn(
+      changedRows(recorded.base, yield* data.capture()),
+      allStepsOf(recorded),
+    ))
       if (job.state === "waiting" && job.dueAt <= dueAt) noteUntaken(job.queue, recorded, gaps);
   }
   return 0;

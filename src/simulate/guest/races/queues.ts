@@ -41,9 +41,13 @@ export class Queues {
   readonly isBookkeeping = (table: string): boolean =>
     sqlSchema.test(table) || this.prefixOf(table) !== undefined;
 
-  /** The jobs that these changes have added or changed. */
-  jobsIn({ added }: Changes<Row>): Job[] {
-    return added.flatMap((row) => this.jobOf(row) ?? []);
+  /**
+   * The jobs that these changes have added or changed.
+   * @param steps those of a request. If they write to a queue, a job that looks like a schedule's may be their own.
+   */
+  jobsIn({ added }: Changes<Row>, steps: readonly Footprint[] = []): Job[] {
+    const addsJobs = steps.some(({ writes }) => writes.some(this.isBookkeeping));
+    return added.flatMap((row) => this.jobOf(row) ?? []).filter((job) => addsJobs || !this.isScheduled(job));
   }
 
   /** Replaces the bookkeeping with a row for each job that has not completed. */
@@ -51,8 +55,14 @@ export class Queues {
     return rows.flatMap((row) => {
       if (!this.isBookkeeping(row.table)) return row;
       const job = this.jobOf(row);
-      return job === undefined ? [] : { table: `the queue ${job.queue}`, cells: { job: job.state } };
+      return job === undefined || this.isScheduled(job)
+        ? []
+        : { table: `the queue ${job.queue}`, cells: { job: job.state } };
     });
+  }
+
+  private isScheduled({ queue, state }: Job): boolean {
+    return (state === "waiting" || state === "running") && this.scheduled.has(queue);
   }
 
   private prefixOf(table: string): string | undefined {
@@ -66,7 +76,6 @@ export class Queues {
     if ("start_after" in cells && !/\.archive$/.test(table)) {
       const [queue, state] = [`${cells["name"]}`, pgBossStates[`${cells["state"]}`]];
       if (state === undefined || queue.startsWith("__pgboss__")) return undefined;
-      if ((state === "waiting" || state === "running") && this.scheduled.has(queue)) return undefined;
       return { queue, state, dueAt: Date.parse(`${cells["start_after"]}`) };
     }
     if (!("run_at" in cells && "payload" in cells)) return undefined;

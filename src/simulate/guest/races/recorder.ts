@@ -4,7 +4,7 @@ import { requestLine } from "../net/http-log.ts";
 import type { StreamEnd } from "../net/interceptor.ts";
 import { clientName } from "../run/timeline.ts";
 import { decodeRecord } from "../tls/handshake.ts";
-import { type Aftermath, pauseMax, recordAftermath } from "./aftermath.ts";
+import { type Aftermath, allStepsOf, pauseMax, recordAftermath } from "./aftermath.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type RowChanges, type State, tablesOf } from "./data.ts";
 import { tablesWithNewTimesOnly } from "./effects.ts";
@@ -169,7 +169,9 @@ export class Recorder {
     const status = response.isEndless || !sent.isComplete ? 0 : (response.status ?? 0);
     const isUnobserved =
       method !== "GET" && newTables.length > 0 && !newTables.some((table) => changed.has(table));
-    const waitingJobs = log.queues.jobsIn(all).filter(({ state }) => state === "waiting");
+    const waitingJobs = log.queues
+      .jobsIn(all, allStepsOf(aftermath))
+      .filter(({ state }) => state === "waiting");
     const effects = { base, settled, changed, renewed, changes, waitingJobs };
     return {
       ...aftermath,

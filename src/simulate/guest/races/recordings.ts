@@ -52,7 +52,7 @@ export class Recordings {
     timers.noteIdle((run.now - idleFrom) / 2);
     this.origin = yield* data.capture();
     this.schedules = yield* schedulesIn(data.stores);
-    log.queues.scheduled = new Set(this.schedules.map(({ name }) => name));
+    log.queues.scheduled = new Set(this.schedules.flatMap(({ queue }) => queue ?? []));
     const recording = yield* new Recorder(this.context).record();
     timers.isWatching = false;
     if (!Array.isArray(recording)) return this.explained(recording);

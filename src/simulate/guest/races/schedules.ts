@@ -3,8 +3,9 @@ import type { Row, Store } from "./stores/store.ts";
 import type { Task } from "./task.ts";
 
 export interface Schedule {
-  /** For pg-boss, this is also the queue of its jobs. */
   readonly name: string;
+  /** Set if its jobs look like the others of this queue, as in pg-boss. */
+  readonly queue?: string;
   /** Whether it is known to run at least once a minute. */
   readonly isFrequent: boolean;
 }
@@ -14,8 +15,9 @@ const tables = /(^|:)(pgboss\.schedule|graphile_worker\.\w*known_crontabs)$|:rep
 export function* schedulesIn(stores: readonly Store[]): Task<Schedule[]> {
   const rows: Row[] = [];
   for (const store of stores) rows.push(...((yield* store.rowsIn?.(tables) ?? []) ?? []));
-  return rows.flatMap(({ cells }) => {
-    if ("cron" in cells) return { name: `${cells["name"]}`, isFrequent: isFrequent(cells["cron"]) };
+  return rows.flatMap(({ cells }): Schedule | [] => {
+    if ("cron" in cells)
+      return { name: `${cells["name"]}`, queue: `${cells["name"]}`, isFrequent: isFrequent(cells["cron"]) };
     // Graphile Worker keeps the periods in memory.
     if ("identifier" in cells) return { name: `${cells["identifier"]}`, isFrequent: false };
     if (!(`${cells["key"]}`.endsWith(":repeat") && "score" in cells)) return [];

@@ -75,6 +75,15 @@ const habits = {
     });
     return { order: () => one("update totals set version = 1"), cancel };
   },
+  // The request adds a delayed job to a queue that also has a schedule.
+  async shared() {
+    const boss = new (await import("pg-boss")).PgBoss(process.env.DATABASE_URL);
+    await boss.start();
+    await boss.createQueue("ship");
+    await boss.schedule("ship", "0 3 * * *");
+    await boss.work("ship", () => ship());
+    return { order: () => boss.send("ship", {}, { startAfter: 120 }), cancel };
+  },
   // A gauge sends the same statement as the request.
   gauge() {
     const read = () => one("select n from totals");
