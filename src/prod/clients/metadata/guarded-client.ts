@@ -21,7 +21,7 @@ import { protectedAcl } from "./protect-tree.ts";
 import { type Refusal, type Server, ServerDialler, serverListOf, serversOf } from "./server-dialler.ts";
 import { type Packet, WatchRestorer } from "./set-watches.ts";
 
-/** The private fields of node-zookeeper-client that we patch. They match version 1.1.3 exactly. */
+/** The private fields of node-zookeeper-client that we patch. They match version 1.2.1 exactly. */
 interface ConnectionManager {
   state: number;
   xid: number;
@@ -270,7 +270,7 @@ function checkFields(connection: ConnectionManager): void {
     Array.isArray(connection.packetQueue?.queue) &&
     typeof connection.xid === "number" &&
     connection.pendingBuffer === null;
-  if (!hasAllFields) throw new Error("node-zookeeper-client must be version 1.1.3");
+  if (!hasAllFields) throw new Error("node-zookeeper-client must be version 1.2.1");
 }
 
 /** The library stops its timer once TCP connects. Extend the timeout to the server's first response. */
