@@ -37,7 +37,7 @@ function define(finish: Finish): Command {
   command("check")
     .description("Runs what a change can affect, and remembers what has passed.")
     .option("--all", "every suite except the long tests with third-party software")
-    .option("--release", "also those tests, `test:backends` and every mutant")
+    .option("--release", "also those tests, `test:backends` and soak tests; --base is the previous release")
     .option("--list", "print what would run and why")
     .addOption(new Option("--json", "print that list as JSON").implies({ list: true }))
     .option("--force", "run steps even if they have passed or are not affected")
@@ -49,6 +49,10 @@ function define(finish: Finish): Command {
       ).conflicts(["all", "release", "base"]),
     )
     .action(async (filters, options) => {
+      if (options.release && options.base === undefined)
+        throw new UsageError(
+          "--release needs --base, because it runs the mutants of what has changed since. Give the commit of the previous release.",
+        );
       const level = options.release ? "release" : options.all ? "all" : "change";
       const check = new Check({ ...options, ...common, filters, level });
       finish(options.list ? check.list(options.json === true) : await check.run());

@@ -15,7 +15,7 @@ import { soakRuns } from "./soaks.ts";
 import { groupName, type Step, type TestAction } from "./step.ts";
 import type { Input, Tree } from "./tree.ts";
 
-/** `change` trusts the base commit. `all` does not. `release` adds the rest. */
+/** `change` trusts the base commit. `all` trusts it only for the mutants outside the sample. `release` adds the rest. */
 export type Level = "change" | "all" | "release";
 
 /** The suites run seed 1 of every scenario, with few faults. */
@@ -209,9 +209,7 @@ export class Plan {
         const inputs = [...triggers, ...this.simulationInputs(scenario), ...engine];
         return { ...step, context: this.context, inputs, ...this.trustingBase(inputs) };
       }
-      // With the version as its context, it runs once per release.
-      const onDemand = this.level !== "release" && { triggers, isOnDemand: true };
-      return { ...step, context: this.tree.version, inputs: triggers, ...onDemand };
+      return { ...step, context: "", inputs: triggers, triggers, isOnDemand: true };
     });
   }
 

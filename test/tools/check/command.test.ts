@@ -185,16 +185,17 @@ describe("the commands check and hunt, in a small project @slow", function () {
     ]);
   });
 
-  it("runs a mutant once per release, and again when the checker that found it changes", () => {
+  it("runs a mutant that is new since the previous release, and again when the checker that found it changes", () => {
+    const release = ["--release", "--base", "HEAD"];
     write(simulator("1"));
-    expect(run("check", "mutant", "--release").stdout).to.contain("7.0 s  bug");
+    expect(run("check", "mutant", "--release").stderr).to.contain("--release needs --base");
+    expect(run("check", "mutant", ...release).stdout).to.contain("7.0 s  bug");
+    commit();
     write({ ...simulator("2"), "src/core/other.ts": "" });
-    expect(due("mutant", "--release")).to.deep.equal([]);
+    expect(due("mutant", ...release)).to.deep.equal([]);
     write({ "src/sim/checker.ts": "" });
-    for (const args of [[], ["--release"], ["--same-traces", "HEAD"]])
+    for (const args of [[], release, ["--same-traces", "HEAD"]])
       expect(due("mutant", ...args)).to.deep.equal(["mutant:bug"]);
-    write({ ...simulator("1"), "package.json": '{ "version": "2.0.0" }' });
-    expect([due("mutant"), due("mutant", "--release")]).to.deep.equal([[], ["mutant:bug"]]);
   });
 
   it("runs soak tests one at a time, and repeats one only for what it loads", () => {

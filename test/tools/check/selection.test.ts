@@ -155,7 +155,11 @@ describe("the selection of a check", () => {
     expect(all).to.include("simulate:test/guest/a.test.ts");
     expect(all.filter((name) => name.includes("test/simulate/"))).to.have.length(1);
     const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/:.*/, ""));
-    expect([...new Set(added)]).to.have.members(["interop-slow", "mutant", "backends"]);
+    expect([...new Set(added)]).to.have.members(["interop-slow", "backends"]);
+    expect(release).to.not.include("mutant:of-log");
+    expect(due({ "src/core/log.ts": "" }, { hasPassed: false, level: "release" })).to.include(
+      "mutant:of-log",
+    );
   });
 
   it("has soak tests only for a release", () => {
