@@ -2,7 +2,7 @@
 // Some seeds find it:
 //   npm run sim -- --scenario dist/examples/forgetful-store.js --seeds 1..20
 import { type Scenario, simulateProgram } from "quorumlog/sim";
-import { plan } from "./key-value-rehearsal.ts";
+import { plan } from "./key-value-simulation.ts";
 import { KeyValueStore } from "./key-value-store.ts";
 
 class ForgetfulStore extends KeyValueStore {

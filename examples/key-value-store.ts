@@ -1,4 +1,4 @@
-// A replicated key-value store. key-value-node.ts runs it on three nodes, key-value-rehearsal.ts in the simulator.
+// A replicated key-value store. key-value-node.ts runs it on three nodes, key-value-simulation.ts in the simulator.
 import { Program, Refusal, type StateMap } from "quorumlog/server";
 
 export type Command =

@@ -52,7 +52,7 @@ describe("the example of a replicated program", function () {
   });
 
   it("passes in the simulator, which catches its forgetful variant", async () => {
-    const store = await sim("key-value-rehearsal", "1..1");
+    const store = await sim("key-value-simulation", "1..1");
     expect(store.code, store.stderr).to.equal(0);
     expect(JSON.parse(store.stdout.toString()).acked).to.be.greaterThan(20);
     const forgetful = await sim("forgetful-store", "1..1", "--override", "log.keepBytes=16KiB");

@@ -21,7 +21,7 @@ const clients = (what: string): string => `export const createWorkload = (world)
 });`;
 
 describe("a user-defined simulation", () => {
-  const directory = temporaryDirectory("rehearsal");
+  const directory = temporaryDirectory("simulation");
 
   let files = 0;
   const fileOf = (...parts: readonly string[]): string => {

@@ -15,12 +15,12 @@ import { runSeed } from "#sim/run-seed";
 import type { TimedTraceEvent } from "#sim/world/trace-sink";
 import { noLoad, toyNodes, toyScenario } from "../support/toy.ts";
 
-interface Rehearsed {
+interface Simulated {
   readonly result: RunResult;
   readonly events: readonly TimedTraceEvent[];
 }
 
-function simulate(nemesis: (world: FaultControls) => void, nodes = 5, seed = 1): Rehearsed {
+function simulate(nemesis: (world: FaultControls) => void, nodes = 5, seed = 1): Simulated {
   const events: TimedTraceEvent[] = [];
   const scenario = { ...toyScenario, duration: 20_000_000, faults: {}, nemesis };
   const result = runSeed(scenario, seed, {
@@ -35,20 +35,20 @@ function simulate(nemesis: (world: FaultControls) => void, nodes = 5, seed = 1):
 
 const second = 1_000_000;
 const every = { min: second, max: 2 * second };
-const faultsOf = ({ events }: Rehearsed, fault: string) =>
+const faultsOf = ({ events }: Simulated, fault: string) =>
   events.flatMap(({ at, event }) =>
     event.kind === "fault" && event.fault === fault ? [{ at, ...event }] : [],
   );
 
 describe("nemesis", () => {
   it("restarts every crashed node exactly once, however many turns precede the crash", () => {
-    const rehearsed = simulate((world) => {
+    const simulated = simulate((world) => {
       crashNode(world, { min: 100_000, max: 500_000 });
       powerLoss(world, every);
     });
     const down = new Set<string>();
     let crashes = 0;
-    for (const { event } of rehearsed.events) {
+    for (const { event } of simulated.events) {
       if (event.kind !== "fault") continue;
       if (event.fault === "crash") {
         expect(down.has(event.node)).to.equal(false);
@@ -63,11 +63,11 @@ describe("nemesis", () => {
   for (const kind of ["halves", "one-way", "deaf", "ring"] as const satisfies PartitionKind[]) {
     it(`partitions and heals: ${kind}`, () => {
       const last = { min: 200_000, max: 800_000 };
-      const rehearsed = simulate((world) => partition(world, every, { last, kinds: [kind] }));
-      const cuts = faultsOf(rehearsed, "cut");
+      const simulated = simulate((world) => partition(world, every, { last, kinds: [kind] }));
+      const cuts = faultsOf(simulated, "cut");
       expect(cuts.length).to.be.greaterThan(5);
-      expect(faultsOf(rehearsed, "heal").length).to.equal(cuts.length);
-      for (const { kind: decided, value } of rehearsed.result.decisions ?? []) {
+      expect(faultsOf(simulated, "heal").length).to.equal(cuts.length);
+      for (const { kind: decided, value } of simulated.result.decisions ?? []) {
         expect(decided).to.equal("partition");
         const [what, sides = ""] = String(value).split(" ");
         expect(what).to.equal(kind);
@@ -84,24 +84,24 @@ describe("nemesis", () => {
   });
 
   it("pauses, slows and clogs temporarily, and never beyond the fault phase", () => {
-    const rehearsed = simulate((world) => {
+    const simulated = simulate((world) => {
       pause(world, every);
       slowDisk(world, every);
       clog(world, every, { last: { min: 100_000, max: 300_000 } });
     });
-    const { faults } = rehearsed.result;
+    const { faults } = simulated.result;
     for (const fault of ["pause", "slow-disk", "clog"]) expect(faults[fault], fault).to.be.greaterThan(4);
-    expect(faultsOf(rehearsed, "resume").length).to.equal(faults["pause"]);
-    const slow = faultsOf(rehearsed, "slow-disk").at(-1);
+    expect(faultsOf(simulated, "resume").length).to.equal(faults["pause"]);
+    const slow = faultsOf(simulated, "slow-disk").at(-1);
     expect(slow?.detail, "the last word on a disk is that it is itself again").to.equal("1");
     for (const fault of ["pause", "clog", "cut"]) {
-      for (const { at } of faultsOf(rehearsed, fault)) expect(at).to.be.lessThan(20 * second);
+      for (const { at } of faultsOf(simulated, fault)) expect(at).to.be.lessThan(20 * second);
     }
   });
 
   it("delays entries while votes and heartbeats pass, and occasionally the reverse", () => {
-    const rehearsed = simulate((world) => laneLag(world, every));
-    const { faults } = rehearsed.result;
+    const simulated = simulate((world) => laneLag(world, every));
+    const { faults } = simulated.result;
     for (const fault of ["clog-bulk", "clog-control"]) expect(faults[fault], fault).to.be.greaterThan(0);
     expect(faults["clog-bulk"]).to.be.greaterThan(faults["clog-control"] as number);
     expect(simulate((world) => laneLag(world, every), 1).result.faults).to.deep.equal({});
@@ -109,7 +109,7 @@ describe("nemesis", () => {
 
   it("wipes only the disks of nodes that are down, and makes wall clocks jump", () => {
     const wiped: boolean[] = [];
-    const rehearsed = simulate((world) => {
+    const simulated = simulate((world) => {
       const [node] = world.nodes as [NodeId];
       world.after(second, () => world.jumpClock(node, -3_600 * second));
       world.after(2 * second, () => wiped.push(world.wipe(node)));
@@ -117,7 +117,7 @@ describe("nemesis", () => {
       world.after(4 * second, () => wiped.push(world.wipe(node)));
     });
     expect(wiped).to.deep.equal([false, true]);
-    expect(rehearsed.result.faults).to.deep.equal({ "clock-jump": 1, crash: 1, wipe: 1 });
+    expect(simulated.result.faults).to.deep.equal({ "clock-jump": 1, crash: 1, wipe: 1 });
   });
 
   it("lets wall clocks jump both ways, by no more than the knob", () => {

@@ -1,5 +1,5 @@
 // The key-value store in the simulator, with crashes, pauses and partitions:
-//   npm run sim -- --scenario dist/examples/key-value-rehearsal.js --seeds 1..20
+//   npm run sim -- --scenario dist/examples/key-value-simulation.js --seeds 1..20
 import { type ProgramPlan, type Scenario, simulateProgram } from "quorumlog/sim";
 import { KeyValueStore } from "./key-value-store.ts";
 
