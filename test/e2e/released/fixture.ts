@@ -3,7 +3,8 @@ import type { Processes } from "#harness/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
 import type { SingleServers } from "../support/servers.ts";
 
-export const releases = ["54a7d8e", "5c70247", "5d4b7386", "49744951"];
+/** A release that contains its own fixtures cannot name them after its commit. */
+export const releases = ["54a7d8e", "5c70247", "5d4b7386", "49744951", "0.6.0"];
 /** Whether a release has transactions, access keys and SASL. */
 export const isExtended = (release: string): boolean => release !== "54a7d8e";
 /** Whether a release has `quorumlog backup`. Its fixture then has a plain log too. */
@@ -13,7 +14,12 @@ export const hasBackups = (release: string): boolean =>
 export const hasEvents = (release: string): boolean =>
   releases.indexOf(release) > releases.indexOf("5d4b7386");
 
-export const fixtureFileOf = (release: string, part: "directories" | "backups" | "clusters"): string =>
+/** Whether a release has `serve all`, the backend for BullMQ, and backups that keep their earlier generations. */
+export const hasAllServices = (release: string): boolean =>
+  releases.indexOf(release) > releases.indexOf("49744951");
+
+type Part = "directories" | "backups" | "clusters" | "all-services";
+export const fixtureFileOf = (release: string, part: Part): string =>
   path.join(projectRoot, `test/golden/released-${release}/${part}.json.gz`);
 
 const groups = ["metadata", "broker", "program", "log", "events"] as const;

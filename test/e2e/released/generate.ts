@@ -1,9 +1,9 @@
 /**
  * Writes the fixtures of the tests in this folder with the servers and libraries of a released, built checkout:
  *
- *     node --conditions=quorumlog-source test/e2e/released/generate.ts CHECKOUT RELEASE [clusters]
+ *     node --conditions=quorumlog-source test/e2e/released/generate.ts CHECKOUT RELEASE [clusters|all-services]
  *
- * With `clusters`, it writes only those.
+ * With the third argument, it writes only that part.
  */
 
 import assert from "node:assert";
@@ -29,21 +29,26 @@ import {
   backUp,
   fixtureFileOf,
   groupsOf,
+  hasAllServices,
   hasBackups,
   hasEvents,
   isExtended,
   nodeFlags,
   ports,
 } from "./fixture.ts";
+import { writeAllServices } from "./write-all-services.ts";
 import { writeClusters } from "./write-clusters.ts";
 
-const release = process.argv[3];
-if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE [clusters]");
+const [release, only] = process.argv.slice(3);
+if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE [clusters|all-services]");
 const checkout = path.resolve(process.argv[2]);
 const released = (file: string) => import(pathToFileURL(path.join(checkout, "dist/prod", file)).href);
 const library = await released("index.js");
-await writeClusters(checkout, release, library);
-if (process.argv[4] === "clusters") process.exit();
+fs.mkdirSync(path.dirname(fixtureFileOf(release, "clusters")), { recursive: true });
+if (only !== "all-services") await writeClusters(checkout, release, library);
+if (only !== "clusters" && hasAllServices(release))
+  await writeAllServices(checkout, release, library, (await released("bullmq.js")).openJobs);
+if (only !== undefined) process.exit();
 
 const { EventClient, LedgerClient, LogClient, StreamClient } = library;
 const { EventStore, loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");

@@ -24,8 +24,8 @@ import { fixtureFileOf, releases } from "./fixture.ts";
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 const records = stages.flatMap(recordsOf);
-/** The directory format of each release's brokers. These hold broker formats 1 to 4. */
-const brokerFormats = { "54a7d8e": 2, "5c70247": 3, "5d4b7386": 5, "49744951": 7 };
+/** The directory format of each release's brokers. These hold broker formats 1 to 5. */
+const brokerFormats = { "54a7d8e": 2, "5c70247": 3, "5d4b7386": 5, "49744951": 7, "0.6.0": 8 };
 
 /** The members that run in each round, in the order of their start. Member 2 lags. Every round reads and writes. */
 const orders = {

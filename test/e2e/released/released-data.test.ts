@@ -23,6 +23,7 @@ import {
   backUp,
   fixtureFileOf,
   groupsOf,
+  hasAllServices,
   hasBackups,
   hasEvents,
   isExtended,
@@ -317,6 +318,7 @@ function testRelease(release: string, part: "directories" | "backups"): void {
       expect(streams).to.include({ generation: 3 });
       expect(streams.copiedBytes).to.be.below(streams.bytes);
       // The release's backup remains as a generation.
+      const ofStreams = hasAllServices(release) ? [1, 2, 3] : [2, 3];
       for (const name of [...groupsOf(release), "streams"]) {
         const verified = await servers.processes.run(
           "quorumlog",
@@ -326,7 +328,7 @@ function testRelease(release: string, part: "directories" | "backups"): void {
           "--allow-stale",
           "--json",
         );
-        expect(JSON.parse(verified).generations, name).to.deep.equal(name === "streams" ? [2, 3] : [1, 2]);
+        expect(JSON.parse(verified).generations, name).to.deep.equal(name === "streams" ? ofStreams : [1, 2]);
       }
     });
 }

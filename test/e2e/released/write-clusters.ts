@@ -117,10 +117,8 @@ export async function writeClusters(checkout: string, release: string, library: 
     await Promise.all(writers);
     const servers = [proxy, ...bookies, ...metadata, ...brokers, ...log];
     for (const server of servers) await server.stop("SIGTERM");
-    const file = fixtureFileOf(release, "clusters");
-    fs.mkdirSync(path.dirname(file), { recursive: true });
     const names = (release === firstRelease ? log : servers).map(({ data }) => path.basename(data));
-    fs.writeFileSync(file, pack(processes.directory, names));
+    fs.writeFileSync(fixtureFileOf(release, "clusters"), pack(processes.directory, names));
   } finally {
     await processes.dispose();
   }
