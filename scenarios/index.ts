@@ -79,6 +79,7 @@ import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
 import { singleFault } from "./single-fault.ts";
 import { slowHardware } from "./slow-hardware.ts";
+import { staleSoleVoter } from "./stale-sole-voter.ts";
 import { store } from "./store.ts";
 import { streamBackup } from "./stream-backup.ts";
 import { streamClients } from "./stream-clients.ts";
@@ -139,6 +140,7 @@ export const scenarios: readonly Scenario[] = [
   brokerRelocation,
   restore,
   restoreRivals,
+  staleSoleVoter,
   backupProof,
   metadataReplaceDisks,
   brokerReplaceDisks,

@@ -102,6 +102,8 @@ export interface NodeConfig {
   readonly limits: NodeLimits;
   /** Memory for peers' copies during a repair. Default: `repairBytesDefault`. */
   readonly repairBytesMax?: number;
+  /** Before an empty directory creates a group of one, wait until an existing group would have dialled this node. */
+  readonly awaitsFormerGroup?: boolean;
 }
 
 /** More would gain nothing: a larger range needs two passes, whatever the chunk size. */

@@ -217,7 +217,7 @@ export class EffectRunner {
    * The log has diverged from the leader's. Persist that fact: after a restart, the node must not vote or
    * lead with a log that is known to be wrong.
    */
-  private diverged(index: number): void {
+  diverged(index: number): void {
     if (this.meta.divergedAt === undefined) {
       this.meta = { ...this.meta, divergedAt: index };
       this.savePeers(this.options.peers(), () => undefined);

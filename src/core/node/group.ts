@@ -19,6 +19,7 @@ import type { LossAcceptance } from "./backfill/gap-requests.ts";
 import {
   commitLogLimits,
   type GroupConfig,
+  joins,
   type NodeConfig,
   type PeerAddress,
   repairBytesMax,
@@ -26,6 +27,7 @@ import {
 } from "./config.ts";
 import { Health } from "./health.ts";
 import { logHistory } from "./log-history.ts";
+import { LoneStart } from "./membership/lone-start.ts";
 import { RivalClaims } from "./membership/rival-claims.ts";
 import { openGroup } from "./open-group.ts";
 import { AddressBook } from "./peers/address-book.ts";
@@ -68,6 +70,8 @@ export class Group implements LinkGroup {
   private readonly messages: PeerMessages;
   private readonly addresses: AddressBook;
   private readonly claims: RivalClaims;
+  /** Defined if this process has found an empty directory, and only itself in the configuration. */
+  private loneStart: LoneStart | undefined;
   /** Another cluster serves its group, or may. This node then claims nothing. */
   private isHeld = false;
   private stopping = false;
@@ -221,10 +225,24 @@ export class Group implements LinkGroup {
     runner.step({ type: "start", now: this.now });
     for (const range of opened.store.corruptIndexes()) this.health.corruptionFound(range);
     this.health.recheck();
-    identities.advance();
+    if (this.startsAlone(opened)) this.loneStart = this.makeLoneStart();
+    else identities.advance();
     ages.start();
     compactor.start();
     if (this.groupConfig.comparesPrograms === true) programCheck.start();
+  }
+
+  private startsAlone({ identity: { stage }, staticVoters }: Replica["opened"]): boolean {
+    const { groupConfig } = this;
+    const isNew = stage === "empty" || stage === "adopted";
+    return (
+      isNew && staticVoters.length === 1 && !joins(this.self, groupConfig) && !groupConfig.forceBootstrap
+    );
+  }
+
+  /** The peer port is open. */
+  listening(): void {
+    this.loneStart?.listening();
   }
 
   /** Files were removed from the node's directory externally, possibly before the log was open. */
@@ -249,6 +267,7 @@ export class Group implements LinkGroup {
     if (replica === undefined || this.stopping) return done();
     const close = (): void => {
       this.stopping = true;
+      this.loneStart?.stop();
       this.health.stop();
       this.intake.stop();
       replica.close(done);
@@ -326,6 +345,25 @@ export class Group implements LinkGroup {
       },
       fail: (reason) => {
         if (this.replica !== undefined && !this.stopping) this.health.set("failed", reason);
+      },
+    });
+  }
+
+  private makeLoneStart(): LoneStart {
+    const { awaitsFormerGroup, limits } = this.config;
+    const { identities, runner } = this.live;
+    return new LoneStart({
+      self: this.self,
+      group: this.group,
+      clock: this.ports.clock,
+      delay: awaitsFormerGroup === true ? limits.reconnectDelayMax + 2 * limits.helloInterval : 0,
+      cluster: () => this.cluster,
+      isSoleVoter: () => runner.raft.view.voters.length === 1,
+      bootstrap: () => identities.advance(),
+      fail: (reason, isPermanent) => {
+        this.health.set("failed", reason);
+        // Marking the log's end leaves all of its entries to `dump` and `recover`.
+        if (isPermanent) runner.diverged(runner.raft.view.lastIndex + 1);
       },
     });
   }
@@ -578,7 +616,9 @@ export class Group implements LinkGroup {
   }
 
   onHello(hello: Hello): Refusal | undefined {
-    return this.stopping ? undefined : this.claims.heard(hello, this.live.identities.heard(hello));
+    if (this.stopping) return undefined;
+    this.loneStart?.heard(hello);
+    return this.claims.heard(hello, this.live.identities.heard(hello));
   }
 
   frame(hello: Hello, type: GroupFrameType, reader: ByteReader): void {

@@ -98,6 +98,7 @@ export class Node {
       if (error !== undefined) return this.fail(error);
       this.links.update();
       this.links.start();
+      for (const group of this.groups.values()) group.listening();
       this.started(undefined);
     });
   }

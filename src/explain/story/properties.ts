@@ -655,6 +655,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Once a restored group has acknowledged a write, its former members acknowledge none.",
   },
+  "lost-disk-splits-no-group": {
+    subject: "service",
+    sentence: "A member that has lost its disk acknowledges no write alone once its group can reach it.",
+  },
   "backup-is-current": {
     subject: "service",
     sentence:

@@ -97,6 +97,8 @@ function hiddenLeaders(voters: readonly RaftServer[]): readonly RaftServer[] {
 const differenceAdvice: { readonly [code: string]: string } = {
   "not-member": "Add it with `quorumlog log add`, or remove it from the configuration and restart.",
   "not-configured": "Add it to the configuration, or remove it with `quorumlog log remove`.",
+  alone:
+    "List all members in its configuration, and restart it. Otherwise it cannot rejoin after it loses its disk, and may start a new group.",
   "has-vote": "The leader demotes it once its own file says so, and all participants in that file vote.",
   "no-vote": "The leader promotes it once it has caught up, unless its own file marks it as an observer.",
   address: "Move it with `quorumlog log add`, or correct the configuration and restart.",

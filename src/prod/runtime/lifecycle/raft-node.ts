@@ -1,7 +1,7 @@
 import { assert } from "../../../core/base/assert.ts";
 import type { NodeId } from "../../../core/base/brand.ts";
 import type { Drainable } from "../../../core/io/drain.ts";
-import type { Network } from "../../../core/io/network.ts";
+import { isDialable, type Network } from "../../../core/io/network.ts";
 import type { Trace } from "../../../core/io/trace.ts";
 import type { NodeConfig, PeerAddress } from "../../../core/node/config.ts";
 import { Node } from "../../../core/node/node.ts";
@@ -12,6 +12,7 @@ import type { DirectorySetting } from "../../platform/ports/directory.ts";
 import { FileDisk } from "../../platform/ports/disk.ts";
 import { HaltableDisk } from "../../platform/ports/haltable-disk.ts";
 import { HostRandom } from "../../platform/ports/random.ts";
+import { isLoopback, splitAddress } from "../../platform/process/address.ts";
 import { promisedTask } from "../../platform/process/promised.ts";
 import { Turns } from "../../platform/process/turn.ts";
 import { version } from "../../platform/process/version.ts";
@@ -134,7 +135,9 @@ export class RaftNode {
   create(config: NodeConfig, network: Network = this.tcp): Node {
     const { clock, random, trace, contained } = this;
     this.joins = config.groups.some(({ join }) => join === true);
-    this.created = new Node(config, {
+    // No other machine can be dialling a loopback address, so a local node starts at once.
+    const awaitsFormerGroup = isDialable(config.listen) && !isLoopback(splitAddress(config.listen).host);
+    const ports = {
       clock,
       disk: this.haltable,
       network,
@@ -143,7 +146,8 @@ export class RaftNode {
       contained,
       freeBytes: freeSpaceGauge(this.options.directory, clock),
       tasks: this.monitor.tasks,
-    });
+    };
+    this.created = new Node({ ...config, awaitsFormerGroup }, ports);
     return this.created;
   }
 

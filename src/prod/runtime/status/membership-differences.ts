@@ -33,6 +33,9 @@ export function membershipDifferences(
   }
   // A node that joins needs only its own address.
   if (config.join === true) return differences;
+  const [only, ...more] = config.peers;
+  if (only !== undefined && more.length === 0 && !isObserver(only.node, config) && voters.length > 1)
+    add("alone", only.node, "is configured as the only voter, but the log lists others");
   for (const { node } of nodes)
     if (!configured.some((peer) => peer.node === node))
       add("not-configured", node, "is a member in the log, but is not configured");

@@ -145,7 +145,7 @@ export interface RaftReport {
 }
 
 export interface MembershipDifference {
-  /** `not-member`, `not-configured`, `has-vote`, `no-vote` or `address`. */
+  /** `not-member`, `not-configured`, `alone`, `has-vote`, `no-vote` or `address`. */
   readonly code: string;
   readonly node: string;
   readonly text: string;

@@ -77,6 +77,7 @@ describe("the report of a server", () => {
       membershipDifferences(config, logged).map(({ node, code }) => `${node} ${code}`);
     expect(differences({ peers: at("abc"), observers: at("de") })).to.deep.equal([]);
     expect(differences({ peers: at("c"), join: true })).to.deep.equal([]);
+    expect(differences({ peers: at("a") })).to.include("a alone");
     expect(
       differences({ peers: [{ node: "a", address: "moved:1" }, ...at("bdf")], observers: at("c") }),
     ).to.deep.equal(["a address", "d no-vote", "f not-member", "c has-vote", "e not-configured"]);
