@@ -33,6 +33,7 @@ import {
 } from "./host-plan.ts";
 import { checkHostRecord, hasHostRecord, readHostRecord, writeHostRecord } from "./host-record.ts";
 import { ownPosition } from "./own-position.ts";
+import { protectOwnZnodes } from "./own-znodes.ts";
 
 interface Member extends Embedded {
   readonly plan: LocalServer;
@@ -190,6 +191,8 @@ export class HostProcess {
         }),
       );
     }
+    const changed = await this.until("protecting the cluster's znodes", () => protectOwnZnodes(config));
+    if (changed > 0) this.logger.info(`protected ${changed} znodes that were created without TLS`);
     const retiring = config.hosts.length === 1 ? [] : await this.enrolledStandIns(config);
     await this.startRoles("bookie", "write-proxy");
     if (retiring.length > 0) this.inBackground(this.retire(config, retiring));

@@ -50,6 +50,15 @@ describe("e2e: quorumlog serve all, first started without options", function () 
     expect(await type("cat status.log")).to.contain("27 of 27 servers ready");
   });
 
+  it("has protected the znodes that it created without TLS", async () => {
+    const login = "-u QUORUMLOG_CLIENT_LOGIN -u QUORUMLOG_ZK_ENABLE_SECURITY";
+    const reader =
+      "QUORUMLOG_CLIENT_CERT=certs/client-reader.pem QUORUMLOG_CLIENT_KEY=certs/client-reader-key.pem";
+    const listed = await type(`env ${login} ${reader} quorumlog ledger list; echo "exit $?"`);
+    expect(listed).to.contain("not-authorised").and.not.contain("exit 0");
+    for (const tree of ["ledger", "namespace"]) await type(`quorumlog ${tree} protect --check`);
+  });
+
   it("refills the first host after it has lost its directory", async () => {
     await type("kill -9 $pid_a; wait $pid_a; rm -r data-a");
     await serve("a");
