@@ -84,6 +84,8 @@ export interface BookieEvents extends AutoRecoveryEvents {
   /** A disk has passed the warning threshold, or is below it again. */
   shortOfSpace?(isShort: boolean): void;
   corruptionFound?(data: CorruptData): void;
+  /** The startup has truncated an unreadable last write, which may have been acknowledged. */
+  journalTruncated?(bytes: number): void;
   /** The bookie may have had another disk, so it has fenced this many stored ledgers, and looks up every new one. */
   fencesRestored?(ledgers: number): void;
   /** The metadata is foreign or was restored; undefined when it is verified again. */
@@ -281,6 +283,7 @@ export class BookieNode {
     const storeEvents = {
       failed: (error: Error): void => this.failed(error),
       spaceChanged: (): void => this.checkDiskSpace(),
+      truncated: (bytes: number): void => events.journalTruncated?.(bytes),
       ledgerAdded: (ledgerId: bigint): void => this.guard?.ledgerAdded(ledgerId),
       corruptionFound: (data: CorruptData): void => events.corruptionFound?.(data),
     };

@@ -117,6 +117,12 @@ export class BookieServer {
                 "Disk space is short. Forcing garbage collection and compaction; delete ledgers or add space.",
               )
             : logger.info("Disk usage is below diskUsageWarnThreshold again."),
+        journalTruncated: (tornBytes) =>
+          logger.warn(
+            { tornBytes },
+            `truncated ${tornBytes} bytes of an unreadable last write in the journal. ` +
+              "A crash has torn it before it was acknowledged, or the disk has corrupted it",
+          ),
         corruptionFound: (data) => {
           metrics.corruptions.add(data.part);
           logCorrupt(data);

@@ -78,6 +78,7 @@ export class BookieHost {
     this.node = new BookieNode(config, ports, {
       failed: thrown,
       readOnly: () => undefined,
+      journalTruncated: (bytes) => events.push(`truncated ${bytes}`),
       lost: (bookie) => events.push(`lost ${bookie}`),
     });
     this.node.start((error) => {

@@ -33,6 +33,7 @@ export interface EntryStoreOptions {
 export interface EntryStoreEvents {
   failed(error: Error): void;
   spaceChanged(): void;
+  truncated?(bytes: number): void;
   ledgerAdded?(id: bigint): void;
   corruptionFound?(data: CorruptData): void;
 }
@@ -153,6 +154,7 @@ export class EntryStore {
     const journalEvents = {
       failed: (error: Error): void => store.fail(error),
       spaceChanged: (): void => events.spaceChanged(),
+      truncated: (bytes: number): void => events.truncated?.(bytes),
     };
     const journal = { directory: journalDirectory, mark: store.mark, ...options.journal };
     const replay = (record: JournalRecord, written: Entry): void => store.replay(record, written);

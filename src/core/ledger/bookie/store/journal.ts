@@ -40,6 +40,8 @@ export interface JournalEvents {
   failed(error: Error): void;
   /** The disk filled up, or space became available. */
   spaceChanged(): void;
+  /** Recovery has truncated an unreadable last write. */
+  truncated?(bytes: number): void;
 }
 
 export interface JournalPorts {
@@ -149,6 +151,7 @@ export class Journal {
       (error, opened) => {
         if (error !== undefined) return done(error, undefined as never);
         const { recovered } = opened;
+        if (recovered.tornBytes > 0) events.truncated?.(recovered.tornBytes);
         const flaw = flawOf(recovered, mark);
         if (flaw !== undefined)
           return opened.store.close(() =>
