@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
 import type { Server } from "#harness/servers/server";
+import { EventClient } from "#prod/clients/events/event-client";
 import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 
@@ -23,9 +24,12 @@ describe("e2e: quorumlog dump", function () {
     const dump = (...more: string[]): Promise<Run> => quorumlog(["dump", "--data", kept.data, ...more]);
     const copy = `${cluster.root}/copy`;
     const expectStale = async (why: string): Promise<void> => {
-      const { code, stdout, stderr } = await dump("--timeout", "200ms", "--out", copy);
-      expect([code, stdout.length, fs.existsSync(copy)], stderr).to.deep.equal([1, 0, false]);
-      expect(stderr).to.include("not-current").and.include(why).and.include("--allow-stale");
+      for (const form of [["--out", copy], []]) {
+        const { code, stdout, stderr } = await dump("--timeout", "200ms", ...form);
+        expect([code, stdout.length, fs.existsSync(copy)], stderr).to.deep.equal([1, 0, false]);
+        const remedy = form.length > 0 ? "--allow-stale" : "--raw";
+        expect(stderr).to.include("not-current").and.include(why).and.include(remedy);
+      }
     };
 
     const running = await dump();
@@ -50,12 +54,12 @@ describe("e2e: quorumlog dump", function () {
           return `${name} ${fs.statSync(`${kept.data}/${name}`).isDirectory() ? "" : `${size} ${mtimeMs}`}`;
         });
     const before = files().filter((name) => !name.includes(".lock"));
-    const lines = (await dump("--json")).stdout.toString().trim().split("\n");
+    const lines = (await dump("--raw", "--json")).stdout.toString().trim().split("\n");
     const entries = lines.map((line) => JSON.parse(line) as { index: number; data: string });
     expect(entries.map(({ data }) => data)).to.deep.equal(texts);
     expect(entries.map(({ index }) => index)).to.deep.equal([...placed.indexes]);
     expect(files()).to.deep.equal(before);
-    const last = await dump("--from", String(placed.indexes.at(-1)));
+    const last = await dump("--raw", "--from", String(placed.indexes.at(-1)));
     expect(last.stdout.toString()).to.match(/^ +\d+ {2}term \d+ {2}entry 39\n$/);
 
     const segment = `${kept.data}/${before.find((name) => name.includes("segment-0000000000"))?.split(" ")[0]}`;
@@ -63,13 +67,34 @@ describe("e2e: quorumlog dump", function () {
     const corrupt = placed.indexes[7] ?? 0;
     bytes.write("E", bytes.indexOf("entry 7"));
     fs.writeFileSync(segment, bytes);
-    const { code, stdout, stderr } = await dump();
+    const { code, stdout, stderr } = await dump("--raw");
     expect([code, stdout.toString().trim().split("\n").length]).to.deep.equal([78, 7]);
     expect(stderr).to.match(
       new RegExp(`records? ${corrupt}.*; the log continues to \\d+: use --from to read past`),
     );
-    const behind = await dump("--from", String(corrupt + 1));
+    const behind = await dump("--raw", "--from", String(corrupt + 1));
     expect(behind.stdout.toString().trim().split("\n")).to.have.length(32);
+  });
+
+  it("omits the commands that a program has refused, unless it is raw", async () => {
+    const events = await testCluster(1, ["--program", "events"]);
+    try {
+      await events.startAll();
+      await using store = new EventClient({ peers: events.peers, group: "default" });
+      await store.append("s", ["first"], { expectedVersion: 0 });
+      // More than one answer of the node lists.
+      const client = events.client();
+      await Promise.all(Array.from({ length: 700 }, () => client.append("not an event")));
+      await store.append("s", ["second"], { expectedVersion: 1 });
+      const count = async (...more: string[]): Promise<number> => {
+        const { code, stdout, stderr } = await quorumlog(["dump", "--data", events.nodes[0].data, ...more]);
+        expect(code, stderr).to.equal(0);
+        return stdout.toString().trim().split("\n").length;
+      };
+      expect([await count(), await count("--raw")]).to.deep.equal([2, 702]);
+    } finally {
+      await events.dispose();
+    }
   });
 
   it("creates nothing at a path that has no log", async () => {

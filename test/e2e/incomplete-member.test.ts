@@ -47,7 +47,7 @@ describe("e2e: members that lack retained entries", function () {
   const backUp = (node: Server, to: string, ...more: string[]) =>
     quorumlog(["backup", "--data", node.data, "--to", at(to), ...more]);
   const indexesIn = async (data: string): Promise<number[]> => {
-    const { stdout } = await quorumlog(["dump", "--data", data, "--json"]);
+    const { stdout } = await quorumlog(["dump", "--data", data, "--raw", "--json"]);
     return stdout
       .toString()
       .trim()

@@ -12,9 +12,9 @@ interface Line {
   readonly data: string;
 }
 
-/** What `quorumlog dump --json` reads in a directory. */
+/** What `quorumlog dump --raw` reads in a directory. */
 async function entriesIn(directory: string): Promise<readonly Line[]> {
-  const { code, stdout, stderr } = await quorumlog(["dump", "--data", directory, "--json"]);
+  const { code, stdout, stderr } = await quorumlog(["dump", "--data", directory, "--raw", "--json"]);
   expect(code, stderr).to.equal(0);
   const lines = stdout.toString().trim().split("\n");
   return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Line);

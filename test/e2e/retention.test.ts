@@ -76,7 +76,7 @@ describe("e2e: a log whose oldest entries are deleted", function () {
     await cluster.convergedCrc(client);
     for (const node of cluster.nodes) await node.stop();
     for (const { id, data } of cluster.nodes) {
-      const dump = await quorumlog(["dump", "--data", data, "--json"]);
+      const dump = await quorumlog(["dump", "--data", data, "--raw", "--json"]);
       expect(dump.code, `${id}: ${dump.stderr}`).to.equal(0);
       const lines = dump.stdout.toString().trim().split("\n");
       const found = lines.map((line) => (JSON.parse(line) as { readonly index: number }).index);

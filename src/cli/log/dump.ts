@@ -1,10 +1,15 @@
 import { Command, Option } from "commander";
 import { BackupFault } from "../../core/backup/fault.ts";
 import { LogError } from "../../core/base/errors.ts";
+import { readCommittedEntries } from "../../prod/maintenance/backup/committed-entries.ts";
 import { currencyCheck, refuseGap } from "../../prod/maintenance/backup/dump-source.ts";
 import { type Backup, makeBackup } from "../../prod/maintenance/copy-log/backup.ts";
 import { missingEntries } from "../../prod/maintenance/copy-log/missing-entries.ts";
-import { type ReadableLog, readClientEntries } from "../../prod/maintenance/copy-log/open-to-read.ts";
+import {
+  heldSpan,
+  type ReadableLog,
+  readClientEntries,
+} from "../../prod/maintenance/copy-log/open-to-read.ts";
 import { exitCodeOf, exitCodes } from "../../prod/platform/process/exit-codes.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/runtime/lifecycle/stop-signals.ts";
 import { durationMs, runCommander } from "../command/commander.ts";
@@ -14,8 +19,9 @@ import { indexOf } from "./log-options.ts";
 import { entryJson, entryLine, exitIfOutputStalls, write } from "./log-output.ts";
 
 const closing = `
-The node may be running: the log is read as of the start of the command, and the directory is not modified. The last
-entries may never have been committed. \`quorumlog log load\` appends the output of --json to a log.
+The command prints every entry that was acknowledged before it began, and none that is uncommitted or that a program
+refused. Only a running node with a majority knows which those are, so other directories need --raw. The directory is
+not modified. \`quorumlog log load\` appends the output of --json to a log.
 
 --out creates a backup: every entry with its index, the client sessions, and the state before the first entry.
 \`quorumlog recover --from\` creates a new group from it, and \`quorumlog dump --data\` reads it. Only a running node can
@@ -30,6 +36,7 @@ interface Values {
   readonly from?: number;
   readonly out?: string;
   readonly json?: boolean;
+  readonly raw?: boolean;
   readonly allowStale?: boolean;
   readonly allowIncomplete?: boolean;
   readonly timeout: number;
@@ -41,8 +48,12 @@ export function dumpProgram(): Command {
     .requiredOption("--data <directory>", "the node's data directory (storePathRootDir)")
     .option("--from <n>", "the first index (default: the first retained entry)", indexOf)
     .option("--json", "one JSON object per line")
+    .option("--raw", "print all that the directory holds, including uncommitted entries and refused commands")
     .addOption(
-      new Option("--out <directory>", "write a backup to this new directory instead").conflicts("from"),
+      new Option("--out <directory>", "write a backup to this new directory instead").conflicts([
+        "from",
+        "raw",
+      ]),
     )
     .option(
       "--allow-stale",
@@ -50,7 +61,7 @@ export function dumpProgram(): Command {
     )
     .option("--allow-incomplete", "accept a dump that starts after entries that the node lacks")
     .addOption(
-      new Option("--timeout <time>", "with --out: how long the node may take to prove that it is current")
+      new Option("--timeout <time>", "how long the node may take to prove that it is current")
         .argParser(durationMs)
         .default(10_000, "10s"),
     )
@@ -62,7 +73,7 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
   const program = dumpProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
-  const { data, from, out, json = false, allowStale, allowIncomplete, timeout } = program.opts<Values>();
+  const { data, from, out, json = false, raw, allowStale, allowIncomplete, timeout } = program.opts<Values>();
   let interrupted: number | undefined;
   let isPrinting = false;
   onStopSignal((signal, again) => {
@@ -91,7 +102,13 @@ export async function dumpCommand(args: readonly string[]): Promise<number> {
     const check = async (log: ReadableLog): Promise<void> => {
       if (from === undefined && !allowIncomplete) refuseGap(log, await missingEntries(log));
     };
-    for await (const entry of readClientEntries(data, from, check)) {
+    const entries = raw
+      ? readClientEntries(data, async (log) => {
+          await check(log);
+          return { ...heldSpan(log), ...(from !== undefined && { first: from }) };
+        })
+      : readCommittedEntries(data, { from, timeoutMs: timeout }, check);
+    for await (const entry of entries) {
       isPrinting = true;
       await write(`${json ? entryJson(entry) : entryLine(entry)}\n`);
       if (interrupted !== undefined) break;

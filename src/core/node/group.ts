@@ -525,6 +525,11 @@ export class Group implements LinkGroup {
     return this.stopping ? undefined : this.replica && logHistory(this.replica);
   }
 
+  /** What the applied entries have established. Undefined unless the log is open. */
+  get applied(): Pick<CommitLog, "start" | "appliedIndex" | "refusals" | "hasProgramFailed"> | undefined {
+    return this.stopping ? undefined : this.replica?.commitLog;
+  }
+
   /** The proven age of the entries up to an index, or else of the program's state up to its `agePosition`. */
   ageOf(position: number): Micros {
     return this.replica?.ages.ageOf(position) ?? 0;

@@ -3,7 +3,7 @@ import { LogError } from "../../../core/base/errors.ts";
 import { type Task, wait } from "../../../core/base/task.ts";
 import { changeOf } from "../../../core/commitlog/group-entry.ts";
 import { DiskFault, type DiskLock } from "../../../core/io/disk.ts";
-import { firstAndLast, indexRange, subtract } from "../../../core/storage/entry-range.ts";
+import { firstAndLast, type IndexSpan, indexRange, subtract } from "../../../core/storage/entry-range.ts";
 import { type Identity, identityName, readIdentity } from "../../../core/storage/format/identity.ts";
 import { segmentNumber } from "../../../core/storage/format/segment.ts";
 import type { ReadResult } from "../../../core/storage/log-reader.ts";
@@ -165,22 +165,25 @@ export async function* readEntries(
   }
 }
 
+/** The entries that a directory holds, whether or not they are committed. */
+export function heldSpan({ recovered }: ReadableLog): IndexSpan {
+  return { first: recovered.start.index + 1, last: recovered.end.index };
+}
+
 /**
  * The client entries in a node's directory.
- * @param from the first index; by default the first retained entry.
- * @param check may throw to refuse the log, before the first entry.
+ * @param select chooses the indexes, or throws to refuse the log.
  * @throws LogError as `openToRead`.
  */
 export async function* readClientEntries(
   directory: string,
-  from?: number,
-  check?: (log: ReadableLog) => Promise<void>,
+  select: (log: ReadableLog) => Promise<IndexSpan> | IndexSpan = heldSpan,
 ): AsyncGenerator<LogEntry, void, undefined> {
   const log = await openToRead(directory, "running");
-  const { end, start } = log.recovered;
+  const { end } = log.recovered;
   try {
-    await check?.(log);
-    for await (const entries of readEntries(log, from ?? start.index + 1, end.index))
+    const { first, last } = await select(log);
+    for await (const entries of readEntries(log, first, last))
       for (const entry of entries) if (entry.kind === "data") yield shown(entry);
   } catch (error) {
     if (!(error instanceof LogError) || error.code !== "damaged") throw faultOf(directory, error as Error);

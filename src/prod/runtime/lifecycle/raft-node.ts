@@ -32,6 +32,7 @@ import { Monitor, type MonitorOptions, noDescriptors } from "./monitor.ts";
 import { type NetworkOptions, TcpNetwork } from "./network.ts";
 import { fallbacksOf, nodesOf, PeerReachability } from "./peer-reachability.ts";
 import { groupNotReady, PeerRefusals } from "./raft-readiness.ts";
+import { answerRefusals } from "./refusals-question.ts";
 import { probePeer } from "./rival-probe.ts";
 import { rejectionEvents } from "./server-network.ts";
 import { startFault } from "./start-fault.ts";
@@ -108,9 +109,10 @@ export class RaftNode {
       logger.warn({ file }, "no file descriptor is left, and the log is waiting for one: see ulimit -n"),
     );
     this.haltable = new HaltableDisk(this.disk, turns.handles);
-    this.disk.answer = (question) => {
+    this.disk.answer = async (question) => {
       turns.enter();
-      return answerBackup(question, this.node.groups.values(), this.clock);
+      const groups = [...this.node.groups.values()];
+      return answerRefusals(question, groups) ?? (await answerBackup(question, groups, this.clock));
     };
     // Metrics need an event for every append, which is wasted work if they are not served.
     const counted = options.httpPort === 0 && options.sharesMetrics !== true ? [] : [this.metrics];
@@ -147,7 +149,7 @@ export class RaftNode {
       freeBytes: freeSpaceGauge(this.options.directory, clock),
       tasks: this.monitor.tasks,
     };
-    this.created = new Node({ ...config, awaitsFormerGroup }, ports);
+    this.created = new Node({ awaitsFormerGroup, ...config }, ports);
     return this.created;
   }
 
