@@ -50,6 +50,8 @@ const popsPerGroupMax = 8;
 const popBytes = { min: 256 * kibibyte, firstMax: 2 * mebibyte, max: 8 * mebibyte };
 /** The first limit is what a link of 1 Mbit/s carries in a third of a lease. */
 const firstBytesPerLeaseMs = 40;
+/** The lost pops that are being reported. In a long outage, only the first ones can have taken jobs. */
+const lostPopsMax = 64;
 /** For how long only a group to which a job was handed back is asked. */
 const headStart: Micros = 100 * millisecond;
 
@@ -85,10 +87,11 @@ export class Fetcher {
   private readonly verified = new Map<string, boolean>();
   /** The same for whether the consumer group has its start there. Empty without `startAt`. */
   private readonly started = new Map<string, boolean>();
+  private lostPops = 0;
 
   /**
    * @param deliveriesMax after this many, the broker makes a job a dead letter.
-   * @param newPopId is unique among the pops of the client.
+   * @param newPopId is unique among the pops of all clients.
    */
   constructor(terms: LeaseTerms, deliveriesMax: number, newPopId: () => string, events: FetchEvents) {
     this.terms = terms;
@@ -200,13 +203,16 @@ export class Fetcher {
       popId: this.newPopId(),
       awaitResume: "true",
       reportsErrors: "true",
+      reportsLoss: "true",
     };
     const pop: Pop = { route, count, fields, abandon: undefined, withdrawal: undefined };
     this.pops.add(pop);
     const request = { code: requests.popMessage, fields, waitTime: pollTime };
-    pop.abandon = leaders.attempt(route, request, ({ response }) => {
+    pop.abandon = leaders.attempt(route, request, (attempt) => {
+      const { response } = attempt;
       this.pops.delete(pop);
       pop.withdrawal?.cancel();
+      if (attempt.response === undefined && attempt.mayHaveApplied) runSteps(this.reportLoss(pop));
       const deliveries = response === undefined ? [] : this.deliveriesIn(route, response);
       if (deliveries.length > 0)
         this.countsMax.set(route.name, Number(response?.fields["countMax"]) || plainPopMessagesMax);
@@ -215,6 +221,17 @@ export class Fetcher {
       else this.backlogged.delete(route.name);
       this.events.popped(deliveries, sentAt);
     });
+  }
+
+  /** Lets the leader deliver again what a pop without a response has taken. Otherwise those jobs would wait for their leases. */
+  private *reportLoss({ route, fields }: Pop): Task<void> {
+    if (this.lostPops === lostPopsMax) return;
+    const { clock, leaders, leaseMs } = this.terms;
+    const deadline = clock.monotonic() + leaseMs * millisecond;
+    const request = { code: requests.withdrawPop, fields: { ...fields, isLost: "true" } };
+    this.lostPops += 1;
+    yield* leaders.call(route.name, request, () => clock.monotonic() >= deadline);
+    this.lostPops -= 1;
   }
 
   /** @returns whether the link may be too slow for more bytes in flight. */

@@ -46,7 +46,7 @@ interface HeldJob {
 }
 
 /**
- * A delivery counts as an attempt even if no handler finishes it, as when its response is lost or its worker crashes.
+ * A delivery counts as an attempt even if no handler finishes it, as when its worker crashes.
  * The broker allows this many beyond the last attempt, and so ends a job that crashes every worker.
  */
 const spareDeliveries = 5;
@@ -101,7 +101,7 @@ export class Worker {
   private outage: { readonly since: Micros; isReported: boolean } | undefined;
   private isAdvanceScheduled = false;
 
-  /** @param newPopId is unique among the pops of the client. */
+  /** @param newPopId is unique among the pops of all clients. */
   constructor(context: QueueContext, settings: WorkerSettings, newPopId: () => string, events: WorkerEvents) {
     const { topic, group, leaseMs, attempts } = settings;
     this.context = context;

@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { LogError } from "#core/base/errors";
 import { millisecond, second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { encodeMessage } from "#core/broker/protocol/message";
@@ -51,7 +52,8 @@ function startWorker(groups: readonly string[], options: { concurrency?: number;
     attempts: 3,
     leaseMs: 3_000,
   };
-  const worker = new Worker(context, settings, () => "1", {
+  let pops = 0;
+  const worker = new Worker(context, settings, () => String(++pops), {
     run: (_job, lease, done) => handlers.push({ lease, done }),
     warn: (fault) => warnings.push(fault.message),
     ended: (fault) => endings.push(fault),
@@ -124,6 +126,22 @@ describe("a queue worker", () => {
     answer(requests.changeInvisibleTime, { code: responseCodes.systemBusy });
     clock.pass(second);
     expect([handlers, pending, endings]).to.deep.equal([[], [], [undefined]]);
+  });
+
+  it("reports a pop that may have taken jobs without a response, until a leader has confirmed that", () => {
+    const { clock, pending, answer } = startWorker(["a"]);
+    const failAll = (retry: string): void => {
+      for (const { done } of pending.splice(0)) done(new LogError("unavailable", "reset", { retry }));
+      clock.pass(600 * millisecond);
+    };
+    const reports = () => pending.filter(({ code }) => code === requests.withdrawPop);
+    failAll("later");
+    expect(reports()).to.deep.equal([]);
+    failAll("unknown");
+    failAll("later");
+    expect(answer(requests.withdrawPop)).to.include({ popId: "2", isLost: "true" });
+    clock.pass(second);
+    expect(reports()).to.deep.equal([]);
   });
 
   it("asks for as many jobs per pop as the broker last reported, or 32 for release 0.5", () => {

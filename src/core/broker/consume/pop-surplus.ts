@@ -1,7 +1,7 @@
 import type { Delivery } from "../state/open-deliveries.ts";
 
 /**
- * Messages that a pop took but its response could not hold, or that a consumer has handed back. No consumer
+ * Messages that a pop took but its response could not hold or was lost with, or that a consumer has handed back. No consumer
  * uses their receipts, so the next pop of the consumer group gets them under the same attempt. Only the leader knows
  * them: a new leader takes them again, as a further attempt.
  */

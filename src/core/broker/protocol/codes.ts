@@ -84,7 +84,7 @@ export const requests = {
   changeInvisibleTime: 200_053,
   /** Not RocketMQ's: the proxy fetches the half messages that its producers must decide. */
   pollTransactionChecks: 290_039,
-  /** Not RocketMQ's: the proxy ends a waiting pop, because its consumer has left. */
+  /** Not RocketMQ's: ends a waiting pop. With `isLost`, it also returns the messages that the pop has taken. */
   withdrawPop: 290_040,
   /** Not RocketMQ's: the proxy fetches the messages that a push consumer was processing when its last proxy stopped. */
   listParkedLeases: 290_045,

@@ -192,6 +192,8 @@ const brokerRequests: RequestRules = new Map([
         // A pop that can be withdrawn waits for `longPollTime` instead.
         popId: optional(name),
         longPollTime: long,
+        // Its `popId` is unique among all clients, and is withdrawn with `isLost` if the response does not arrive.
+        reportsLoss: optional(name),
         awaitResume: optional(name),
         maxReconsumeTimes: int,
         exp: expression,
@@ -202,7 +204,11 @@ const brokerRequests: RequestRules = new Map([
   ],
   [
     requests.withdrawPop,
-    rule("append", { consumerGroup: groupName, topic: name, popId: name }, responseCodes.illegalMessage),
+    rule(
+      "append",
+      { consumerGroup: groupName, topic: name, popId: name, isLost: optional(name) },
+      responseCodes.illegalMessage,
+    ),
   ],
   [requests.replayDeadLetter, rule("append", receipt, responseCodes.illegalMessage)],
   [

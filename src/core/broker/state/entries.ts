@@ -60,6 +60,8 @@ export interface ReceiptChange extends Receipt {
   readonly parking?: Parking;
   /** From format 5, with `until`. */
   readonly failure?: FailureReport;
+  /** As in `Delivery`: the pop to which a surplus passes. */
+  readonly popId?: string;
 }
 
 /** A dead letter that is replayed or discarded without a pop. `id` is its commit log offset. */

@@ -18,6 +18,8 @@ export interface Take {
    * message group. It looks only at that message, if the queue has accepted it.
    */
   readonly follows?: number;
+  /** As in `Delivery`. */
+  readonly popId?: string;
 }
 
 /** Opens deliveries for consecutive messages of a group's retry topic, so that pops of their origins find them. */

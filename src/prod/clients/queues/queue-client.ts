@@ -105,6 +105,7 @@ export class QueueClient {
   private readonly workers = new Map<Worker, Promise<void>>();
   /** Fails a running call other than a send, because the client is closed. */
   private readonly interrupts = new Set<() => void>();
+  private readonly popIdPrefix = randomBytes(9).toString("base64url");
   private pops = 0;
   /** Set from the first call of `close` on. Handlers can still send until `isClosed`. */
   private closing: Promise<void> | undefined;
@@ -257,7 +258,7 @@ export class QueueClient {
       ended = resolve;
     });
     this.turns.enter();
-    const worker = new Worker(this.context, settings, () => String(++this.pops), {
+    const worker = new Worker(this.context, settings, () => this.popIdPrefix + ++this.pops, {
       run: (job, lease, done) => {
         void runner.run(job, lease).then((result) => {
           this.turns.enter();

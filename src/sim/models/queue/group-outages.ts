@@ -24,7 +24,8 @@ const never = (): boolean => false;
 const explanation =
   "While a broker group is down, no key moves to another, and no creation, count or listing succeeds without it, even " +
   "for a new client after a restart of the name server. Keys use every queue of every group. A consumer group " +
-  "that starts at the end does so at the same time in every broker group.";
+  "that starts at the end does so at the same time in every broker group. The jobs of a response that is lost " +
+  "are delivered again under the same attempt.";
 
 /** One of two broker groups stops for a while. Every job becomes a dead letter, and shows where it was stored. */
 class GroupOutages extends BrokerGroups {
@@ -37,6 +38,7 @@ class GroupOutages extends BrokerGroups {
   private early: number | undefined;
   private idPrefixes = 0;
   private isDown = false;
+  private hasRedelivered = false;
   private haveFaultsEnded = false;
   /** Undefined at the end. */
   private step: string | undefined = "both groups register";
@@ -76,10 +78,16 @@ class GroupOutages extends BrokerGroups {
       [...this.run.nameServers.values()].every(({ model }) => model.leaderOf(secondGroupName) !== undefined);
     while (!isRegistered()) yield* pause(context.clock, 300 * millisecond);
     yield* new TopicCreation(context, { name: topic, queues }).run(never);
-    this.work(operator);
+    const workers = this.newProcess();
+    workers.losesNextDelivery = true;
+    workers.after(0, () => this.work(workers));
     const producer = this.producerOf(operator);
     yield* this.sendAll(producer, 30 * second);
     yield* this.untilAllAreDead(operator);
+    this.check(
+      !workers.losesNextDelivery && !this.hasRedelivered,
+      "a lost delivery costs its jobs an attempt",
+    );
     const used = new Set(this.places.values()).size;
     this.check(used === 2 * queues, `the keys use ${used} of ${2 * queues} queues`);
     // The leaders record each other within one round of registrations.
@@ -157,7 +165,8 @@ class GroupOutages extends BrokerGroups {
 
   private work(process: QueueProcess): void {
     new Worker(process.context, workerSettings, () => String(++this.idPrefixes), {
-      run: ({ key = "", message }, { brokerGroup }, done) => {
+      run: ({ key = "", message }, { brokerGroup, attempt }, done) => {
+        this.hasRedelivered ||= attempt > 1;
         const place = `queue ${message.queue} of ${brokerGroup}`;
         const former = this.places.getOrInsert(key, place);
         this.check(place === former, `the key ${key} moves from ${former} to ${place}`);

@@ -52,7 +52,7 @@ export class SupervisedWorker {
     const { history } = this.run;
     const process = this.run.newProcess();
     let [running, pops, isStopping] = [0, 0, false];
-    const worker = new Worker(process.context, this.settings, () => String(++pops), {
+    const worker = new Worker(process.context, this.settings, () => `${process.host.name}-${++pops}`, {
       run: (job, lease, done) => {
         if (++running > this.settings.concurrency)
           history.fail("queue-worker", undefined, `${process.host.name} runs ${running} handlers`);

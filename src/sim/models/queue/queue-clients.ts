@@ -137,7 +137,7 @@ class QueueClients extends BrokerGroups {
     const settings = { topic, group, concurrency: process.dice.pick([2, 32]), attempts: 100, leaseMs };
     let [pops, stoppedAt] = [0, 0];
     this.workers += 1;
-    const worker = new Worker(process.context, settings, () => String(++pops), {
+    const worker = new Worker(process.context, settings, () => `${process.host.name}-${++pops}`, {
       run: (job, lease, done) => this.handle(process, job, lease, done),
       warn: ({ message }) => process.host.events.emit({ action: "reports", about: [], values: { message } }),
       ended: () => {

@@ -12,6 +12,7 @@ import type { ClientHost } from "../../engine/scenario.ts";
 import type { ServiceWorld } from "../../engine/service.ts";
 import { adminAccount, keyedChecksum, secretOf } from "../broker/accounts.ts";
 import { namePort, servicePort } from "../broker/machines.ts";
+import { readFrame } from "../broker/model/frames.ts";
 import type { FixedSetup } from "../broker/setup.ts";
 
 /** Brokers of the current version with their default settings. */
@@ -37,6 +38,8 @@ export class QueueProcess {
   /** The events that have arrived during a stall. Undefined while the process runs. */
   private deferred: (() => void)[] | undefined;
   private hasCrashed = false;
+  /** Whether the next response that has jobs breaks its connection instead of arriving. */
+  losesNextDelivery = false;
 
   constructor(world: ServiceWorld, isSigning: boolean) {
     const host = world.client();
@@ -81,7 +84,13 @@ export class QueueProcess {
     return {
       opened: () => this.deliver(() => events.opened()),
       progress: () => this.deliver(() => events.progress?.()),
-      frame: (frame) => this.deliver(() => events.frame(frame)),
+      frame: (frame) =>
+        this.deliver(() => {
+          if (!this.losesNextDelivery || readFrame(frame)?.fields["receipts"] === undefined)
+            return events.frame(frame);
+          this.losesNextDelivery = false;
+          events.closed("reset");
+        }),
       drained: () => this.deliver(() => events.drained()),
       closed: (reason) => this.deliver(() => events.closed(reason)),
     };

@@ -198,7 +198,7 @@ export class InProcessBroker {
     return this.broker.accept(connection);
   }
 
-  private connect(): RemotingPeer {
+  connect(): RemotingPeer {
     const peer = new RemotingPeer(
       (connection) => this.broker.accept(connection),
       (run) => this.clock.soon(run),

@@ -300,6 +300,17 @@ describe("RocketMQ's gRPC proxy", function () {
     expect(await receive("first")).to.deep.equal(["lost"]);
   });
 
+  it("delivers the messages of a pop whose outcome was unknown, at their first attempt", async () => {
+    await received("t");
+    await send(messageOf("taken"));
+    cluster.broker.faults.push("outcome-unknown");
+    const attempts = [];
+    for (let calls = 0; calls < 20 && attempts.length === 0; calls++)
+      for (const { message } of await cluster.call("ReceiveMessage", receiveOf("t")))
+        if (message) attempts.push(message.systemProperties.deliveryAttempt);
+    expect([cluster.broker.faults, attempts]).to.deep.equal([[], [1]]);
+  });
+
   it("delivers the neighbours of a message that decompresses to more than gRPC carries", async () => {
     cluster.broker.send("t", "before");
     cluster.broker.ask(

@@ -19,6 +19,7 @@ describe("the model of pops", () => {
       groups: { isComplete: true, settings: new Map() },
       admitsTopic: () => true,
       repeatable: () => [],
+      subscription: () => undefined,
       poppable: () => undefined,
       receiptBase: () => 0,
     };

@@ -14,8 +14,9 @@ import { RemotingClient } from "../../../clients/queues/remoting-client.ts";
 import { promised } from "../../../platform/process/promised.ts";
 import type { WireTls } from "../../../platform/wire/wire-tcp.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
-import { LongPolls } from "./long-polls.ts";
+import { isAbandoned, LongPolls, type PollTarget } from "./long-polls.ts";
 import type { LongPop } from "./long-pop.ts";
+import { LostPops } from "./lost-pops.ts";
 
 /** Selects the group with this name, or any group if no name is given. */
 export const routeNamed =
@@ -33,6 +34,7 @@ const isPoll = (request: number): boolean =>
   request === requests.popMessage || request === requests.pullMessage;
 
 const retryMs = 50;
+const reportResponseMsMax = 2_000;
 /** Without a cached route there is nothing to fall back on, so a lookup may take nearly all of a client's 3 s. */
 const firstLookUpMsMax = 2_800;
 
@@ -44,6 +46,7 @@ export class BrokerRoutes {
   /** The proxy is draining, so no call may wait for messages again. */
   private arePollsEnded = false;
   private readonly polls = new LongPolls((topic) => this.routes(topic, true));
+  private readonly lostPops = new LostPops();
 
   /** @param tls for servers that use TLS. */
   constructor(services: readonly string[], tls?: WireTls) {
@@ -119,13 +122,15 @@ export class BrokerRoutes {
           const { code, body, caller = { [proxyFields.client]: "unknown" } } = request;
           const fields = {
             ...request.fields,
-            ...request.longPop?.fields,
+            ...request.longPop?.nextFields(),
             ...caller,
             ...addressedTo(route.name, route.groupId),
           };
           const sent = this.client.send(leader, code, fields, body, responseMsMax);
           request.longPop?.watch(sent, () => this.client.send(leader, requests.withdrawPop, fields));
-          const answer = await (isPoll(code) ? this.polls.wait(sent, { topic, route, fields }) : sent);
+          const answered = isPoll(code) ? this.polls.wait(sent, { topic, route, fields }) : sent;
+          if (request.longPop !== undefined) this.reportIfLost(answered, { topic, route, fields }, request);
+          const answer = await answered;
           if (this.arePollsEnded) request.longPop?.withdraw();
           why = answer.remark ?? why;
           const isForwarded = forwardedField in answer.fields;
@@ -156,6 +161,30 @@ export class BrokerRoutes {
     }
     if (uncertain === undefined) throw new LogError("unavailable", why);
     throw new LogError("outcome-unknown", `the request may or may not have taken effect: ${uncertain}`);
+  }
+
+  private reportIfLost(answered: Promise<RemotingCommand>, pop: PollTarget, { caller }: FromCaller): void {
+    const {
+      topic,
+      route,
+      fields: { consumerGroup = "", popId = "" },
+    } = pop;
+    const request = {
+      code: requests.withdrawPop,
+      fields: { consumerGroup, topic, popId, isLost: "true" },
+      caller,
+    };
+    const report = (): void =>
+      this.lostPops.add(route.name, (msMax) =>
+        this.sendToLeader(topic, routeNamed(route.name), request, {
+          msMax,
+          responseMsMax: reportResponseMsMax,
+        }),
+      );
+    answered.then(
+      (answer) => (isOutcomeUnknown(answer) || isAbandoned(answer) ? report() : undefined),
+      (error: unknown) => (error instanceof LogError && error.retry === "unknown" ? report() : undefined),
+    );
   }
 
   /** Whether a group has lost its write permission since its route was cached, and another can take its messages. */

@@ -4,7 +4,7 @@ import type { TopicRoute } from "../../../../core/broker/client/topic-route.ts";
 import { responseCodes } from "../../../../core/broker/protocol/codes.ts";
 import { type Fields, noBody, type RemotingCommand } from "../../../../core/broker/protocol/remoting.ts";
 
-interface PollTarget {
+export interface PollTarget {
   readonly topic: string;
   readonly route: TopicRoute;
   readonly fields: Fields;
@@ -20,6 +20,9 @@ type LookUp = (topic: string) => Promise<readonly TopicRoute[]>;
 const leaderCheckMs = 1_000;
 /** Lets the responses arrive whose messages a broker has already taken. */
 const graceMs = 200;
+
+/** Whether a poll was ended without its broker's response, which never has the request id 0. */
+export const isAbandoned = ({ opaque }: RemotingCommand): boolean => opaque === 0;
 
 /** The pops and pulls that wait at brokers. A paused broker would hold them even after it has been replaced. */
 export class LongPolls {

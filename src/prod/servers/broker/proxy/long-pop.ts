@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../../../core/base/errors.ts";
 import { responseCodes } from "../../../../core/broker/protocol/codes.ts";
@@ -5,6 +6,7 @@ import type { Fields, RemotingCommand } from "../../../../core/broker/protocol/r
 
 /** A broker of the previous release misses a pop that it is serving at that moment. */
 const repeatMs = 200;
+const popIdPrefix = randomBytes(9).toString("base64url");
 let lastPopId = 0;
 
 interface SentPop {
@@ -13,7 +15,6 @@ interface SentPop {
 
 /** The pops of one call. They wait at the broker until the call's time is up, or are withdrawn once the consumer has left. */
 export class LongPop {
-  private readonly popId = String(++lastPopId);
   readonly until: number;
   /** The pop that has no response yet. */
   private current: SentPop | undefined;
@@ -24,10 +25,11 @@ export class LongPop {
     this.until = until;
   }
 
-  /** For a pop that is sent now. */
-  get fields(): Fields {
+  /** For a pop that is sent now. Each has its own id, because the loss of an earlier one may be reported later. */
+  nextFields(): Fields {
     return {
-      popId: this.popId,
+      popId: `${popIdPrefix}${++lastPopId}`,
+      reportsLoss: "true",
       longPollTime: String(Math.max(0, Math.ceil(this.until - performance.now()))),
     };
   }

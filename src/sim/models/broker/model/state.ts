@@ -776,6 +776,7 @@ export class StateModel {
         hasFailed: _,
         parking: __,
         stage: ___,
+        popId: ____,
         ...delivery
       } = { ...one, attempt: one.attempt + 1, until: take.now + take.invisibleMs };
       const queue = this.queue(holder.topic, one.queue);
@@ -783,7 +784,7 @@ export class StateModel {
       holder.open.splice(
         holder.open.indexOf(one),
         1,
-        ...(isGone ? [] : [{ ...delivery, ...(copy && { copy }) }]),
+        ...(isGone ? [] : [{ ...delivery, ...(copy && { copy }), ...(take.popId && { popId: take.popId }) }]),
       );
       if (!isGone) taken.push(delivery);
       // `canDeliverMore` tries a take on copies of the subscriptions.
@@ -791,13 +792,13 @@ export class StateModel {
         this.lose(holder.group, holder.topic, 1);
     }
     if (!take.prefersNew) this.deliverNew([subscription, ...adopted], take, windows, taken);
-    return taken;
+    return taken.map(({ popId: _, ...reported }) => reported);
   }
 
   /** @param holders the group's progress on the topic and, if it has any, on its retry topic. */
   private deliverNew(
     holders: readonly [Subscription, ...Subscription[]],
-    { topic, countMax, now, invisibleMs, tags, openMax = this.capacity.inFlightMax }: Take,
+    { topic, countMax, now, invisibleMs, tags, popId, openMax = this.capacity.inFlightMax }: Take,
     windows: readonly Window[],
     taken: Delivery[],
   ): void {
@@ -820,7 +821,14 @@ export class StateModel {
           if (open.length >= openMax) break;
           open.push({ queue: id, offset, attempt: 0, until: 0, order, stage: "blocked" });
         } else {
-          const delivery = { queue: id, offset, attempt: 1, until, ...(order !== 0 && { order }) };
+          const delivery = {
+            queue: id,
+            offset,
+            attempt: 1,
+            until,
+            ...(order !== 0 && { order }),
+            ...(popId && { popId }),
+          };
           open.push(delivery);
           taken.push(delivery);
         }
@@ -840,6 +848,7 @@ export class StateModel {
     until,
     hasFailed,
     parking,
+    popId,
   }: ReceiptChange): boolean {
     const open = this.subscription(group, topic)?.open ?? [];
     const at = open.findIndex(
@@ -847,8 +856,8 @@ export class StateModel {
     );
     const one = open[at];
     if (one === undefined || (until !== undefined && one.stage !== undefined)) return false;
-    const { hasFailed: _, parking: __, ...kept } = one;
-    const marks = { ...(hasFailed && { hasFailed }), ...(parking && { parking }) };
+    const { hasFailed: _, parking: __, popId: ___, ...kept } = one;
+    const marks = { ...(hasFailed && { hasFailed }), ...(parking && { parking }), ...(popId && { popId }) };
     open.splice(at, 1, ...(until === undefined ? [] : [{ ...kept, until, ...marks }]));
     return true;
   }

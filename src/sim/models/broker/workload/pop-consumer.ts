@@ -47,10 +47,14 @@ export class PopConsumer {
       longPollTime: client.spanMs(1_400),
     };
     if (withdrawable) client.fork(this.withdraw({ consumerGroup, topic, popId: withdrawable.popId }));
-    const response = yield* client.send({
-      code: requests.popMessage,
-      fields: { ...fields, ...withdrawable },
-    });
+    const named = !withdrawable &&
+      dice.oneIn(3) && { popId: `named-${dice.below(2 ** 30)}`, reportsLoss: "true" };
+    const request = { code: requests.popMessage, fields: { ...fields, ...withdrawable, ...named } };
+    if (named && dice.oneIn(3)) {
+      client.fork(client.send(request));
+      return yield* this.reportLoss({ consumerGroup, topic, popId: named.popId, isLost: "true" });
+    }
+    const response = yield* client.send(request);
     const receipts = response.fields["receipts"]?.split(" ") ?? [];
     if (receipts.length > 1 && dice.oneIn(5)) {
       const some = [...receipts.splice(1), ...receipts.slice(0, dice.below(2))];
@@ -64,6 +68,16 @@ export class PopConsumer {
     // Acknowledgements leave a few milliseconds apart: a simulated leader admits only a few appends at a time.
     for (const [at, extraInfo] of receipts.entries())
       client.fork(this.process({ consumerGroup, topic, extraInfo }, 8 * at));
+  }
+
+  /** The pop may be waiting, in flight or answered, and a report may be repeated. */
+  private *reportLoss(fields: Fields): Task<void> {
+    const { client } = this;
+    const { dice } = client;
+    yield* client.pause(dice.below(dice.pick([3, 30, 600])) * millisecond);
+    const report = { code: requests.withdrawPop, fields };
+    if (dice.oneIn(2)) client.fork(client.send(report));
+    yield* client.sendToLeader(report);
   }
 
   private *withdraw(fields: Fields): Task<void> {
