@@ -29,7 +29,7 @@ import { type StoppedGroup, StoppedGroups } from "./consume/stopped-groups.ts";
 import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
 import { Forwarder } from "./forward/forwarder.ts";
-import { forwardedCodes, forwardedConsumerCodes } from "./forward/frames.ts";
+import { forwardedCodes, forwardedConsumerCodes, oneWayRemark } from "./forward/frames.ts";
 import type { ForwardingHost } from "./forward/host.ts";
 import type { Origin } from "./forward/leader-link.ts";
 import { ProducerActivity } from "./forward/producer-activity.ts";
@@ -428,7 +428,11 @@ export class Broker {
       authenticate: (command) => this.options.access?.authenticate(command, client.remote.host),
       handle: (request, reply) => {
         if (request.code === requests.updateConsumerOffset) this.consumers.forwarded.add(client);
-        this.execute(client, request, reply);
+        this.execute(
+          client,
+          request.remark === oneWayRemark ? { ...request, isOneWay: true } : request,
+          reply,
+        );
       },
       onClosed: () => undefined,
     });

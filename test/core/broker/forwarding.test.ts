@@ -17,6 +17,8 @@ class Group {
   known = this.actual;
   isReady = true;
   closedClients = 0;
+  /** The time that the leader takes to respond. */
+  delay = 0;
   readonly executed: number[] = [];
   readonly codes: (number | undefined)[] = [];
   readonly forwarder = new Forwarder(this.host("n0"));
@@ -37,7 +39,9 @@ class Group {
         frame: (frame) => {
           expect(connection.remote).to.deep.equal(client);
           this.executed.push(decodeCommand(frame).opaque);
-          connection.send(encodeResponse(0, {}));
+          const respond = () => connection.send(encodeResponse(0, {}));
+          if (this.delay === 0) respond();
+          else this.clock.at(this.clock.monotonic() + this.delay, respond);
         },
       }),
     };
@@ -61,12 +65,12 @@ class Group {
     return { send: sender(far), close };
   }
 
-  send(bytes = 1, acceptedAt = 0): void {
+  send(bytes = 1, acceptedAt = 0, isOneWay = false): void {
     const opaque = this.codes.push(undefined) - 1;
     this.forwarder.submit(
       client,
       { acceptedAt, disconnect: () => this.closedClients++ },
-      { code: 310, opaque, fields: {}, body: new Uint8Array(bytes) },
+      { code: 310, opaque, isOneWay, fields: {}, body: new Uint8Array(bytes) },
       ({ code }) => {
         expect(this.codes[opaque], "an earlier response").to.equal(undefined);
         this.codes[opaque] = code;
@@ -132,6 +136,21 @@ describe("forwarding to the leader", () => {
     group.send(1, group.clock.monotonic());
     group.clock.pass(second);
     expect([group.codes, group.executed, group.closedClients]).to.deep.equal([[14, 0], [1], 1]);
+  });
+
+  it("holds one-way sends for as long as a slow leader takes, and beyond its limit, but not through an outage", () => {
+    const group = new Group();
+    group.delay = 3 * second;
+    for (let count = 0; count < 34; count++) group.send(2 * mebibyte, 0, true);
+    for (let step = 0; step < 1_100; step++) {
+      group.forwarder.checkContact();
+      group.clock.pass(100 * millisecond);
+    }
+    expect(group.codes).to.deep.equal(Array(34).fill(0));
+    group.known = { leader: "", term: 1 };
+    group.send(1, 0, true);
+    group.clock.pass(3 * second);
+    expect(group.codes.at(-1)).to.equal(14);
   });
 
   it("holds at most 64 MiB, and no request that exceeds a frame", () => {

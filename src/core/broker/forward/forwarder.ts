@@ -6,6 +6,7 @@ import type { RemoteEnd } from "../../io/wire.ts";
 import { notLeader } from "../context.ts";
 import { decodeCommand, encodeCommand, type RemotingCommand } from "../protocol/remoting.ts";
 import { InvalidRequest } from "../protocol/shapes.ts";
+import { oneWayRemark } from "./frames.ts";
 import { GroupContact } from "./group-contact.ts";
 import { executeAsClient, type ForwardingHost } from "./host.ts";
 import { type HeldRequest, LeaderLink, type Origin } from "./leader-link.ts";
@@ -38,6 +39,7 @@ export class Forwarder {
     this.queue = new RequestQueue(host.clock, {
       dispatch: (request) => this.dispatch(request),
       refuse: ({ reply }) => reply(notForwarded),
+      isCongested: () => this.link?.isOpen === true && this.link.isBusy,
     });
   }
 
@@ -54,10 +56,11 @@ export class Forwarder {
   submit(client: RemoteEnd, origin: Origin, request: RemotingCommand, reply: HeldRequest["reply"]): void {
     if (!this.isAccepting) return reply(notLeader);
     // The leader responds to a one-way request too, so that it can return it.
-    const frame = encodeCommand({ ...request, isOneWay: false });
+    const { isOneWay } = request;
+    const frame = encodeCommand({ ...request, isOneWay: false, remark: isOneWay ? oneWayRemark : undefined });
     if (frame.length > requestBytesMax)
       throw new InvalidRequest(`the request has ${frame.length} bytes, which is too large for a message`);
-    this.queue.add({ client, origin, frame, reply, since: this.host.clock.monotonic() });
+    this.queue.add({ client, origin, frame, reply, isPaced: isOneWay, since: this.host.clock.monotonic() });
   }
 
   checkContact(): void {

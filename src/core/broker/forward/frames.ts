@@ -38,6 +38,12 @@ export const forwardedConsumerCodes: ReadonlySet<number> = new Set([
 /** Our own field in a response that came from another broker. It notifies a client that its route is out of date. */
 export const forwardedField = "quorumlogForwarded";
 
+/**
+ * The remark of a forwarded request that its client has sent one-way. The leader responds to it, but must not refuse it
+ * for overload. A signature does not cover the remark, and release 0.5 ignores it.
+ */
+export const oneWayRemark = "one-way";
+
 /** A client's request, with its account and signature unchanged. */
 export interface ClientRequest {
   readonly client: RemoteEnd;

@@ -60,6 +60,10 @@ export class LeaderLink implements ConnectionEvents {
     this.closeAfter(silenceMax);
   }
 
+  get isOpen(): boolean {
+    return this.state === "open";
+  }
+
   get isBusy(): boolean {
     return this.inFlight.size + this.returned.length > 0;
   }

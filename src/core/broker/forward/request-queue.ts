@@ -4,6 +4,8 @@ import type { Clock, Timer } from "../../io/clock.ts";
 export interface Queued {
   readonly frame: Uint8Array;
   readonly since: Micros;
+  /** Its connection is paused while it has many such requests, so it is refused only in an outage. */
+  readonly isPaced?: boolean;
 }
 
 export interface QueueOwner<Request> {
@@ -11,6 +13,8 @@ export interface QueueOwner<Request> {
   dispatch(request: Request): boolean;
   /** The request has waited too long, or the queue is full. */
   refuse(request: Request): void;
+  /** Whether requests wait only for the responses to earlier ones. */
+  isCongested?(): boolean;
 }
 
 /** RocketMQ's producers allow 3 s for a send, including their retries at other groups. */
@@ -43,7 +47,8 @@ export class RequestQueue<Request extends Queued> {
   }
 
   add(request: Request): void {
-    if (this.requests.length >= requestsMax || this.bytes >= bytesMax) return this.owner.refuse(request);
+    const isFull = this.requests.length >= requestsMax || this.bytes >= bytesMax;
+    if (isFull && !request.isPaced) return this.owner.refuse(request);
     this.bytes += request.frame.length;
     if (this.requests.push(request) === 1) this.advance();
   }
@@ -86,7 +91,8 @@ export class RequestQueue<Request extends Queued> {
     return 0;
   }
 
-  private mayWait({ since }: Request): boolean {
+  private mayWait({ since, isPaced }: Request): boolean {
+    if (isPaced && this.owner.isCongested?.()) return true;
     const now = this.clock.monotonic();
     if (this.outage === undefined || now - this.outage.seenAt > outageMemory)
       this.outage = { since: now, seenAt: now };

@@ -2,6 +2,7 @@ import { concatBytes } from "../../../../core/base/bytes.ts";
 import { second } from "../../../../core/base/units.ts";
 import { decodeRequest, decodeResponse } from "../../../../core/broker/forward/frames.ts";
 import { requests } from "../../../../core/broker/protocol/codes.ts";
+import { decodeCommand } from "../../../../core/broker/protocol/remoting.ts";
 import type { MemberNetwork } from "../../../../core/io/member-network.ts";
 import { objectsOfRequest } from "../describe.ts";
 import { difference } from "../model/difference.ts";
@@ -118,7 +119,7 @@ export class ForwardingModel {
             // The connection takes ownership of the bytes, so they are copied first.
             const { id, term, client, frame } = decodeRequest(concatBytes([head, ...(rest ?? [])]));
             if (!connection.send(head, rest)) return false;
-            inFlight.set(id, this.sent(client, readFrame(frame), `${leader} in term ${term}`));
+            inFlight.set(id, this.sent(client, frame, `${leader} in term ${term}`));
             return true;
           },
         };
@@ -126,7 +127,8 @@ export class ForwardingModel {
     };
   }
 
-  private sent(client: Client, request: Frame | undefined, leader: string): Diverted | undefined {
+  private sent(client: Client, frame: Uint8Array, leader: string): Diverted | undefined {
+    const request = readFrame(frame);
     if (request === undefined) return undefined;
     const key = requestKey(client, request);
     const diverted = this.diverted.get(key);
@@ -137,6 +139,12 @@ export class ForwardingModel {
         "broker-forwarding",
         objectsOfRequest(request),
         `request ${key} is sent to ${leader}, ${notReturned(diverted.sentTo)}`,
+      );
+    if ((decodeCommand(frame).remark === "one-way") !== ((diverted.request.flag & oneWayFlag) !== 0))
+      diverted.receivedBy.fail(
+        "broker-forwarding",
+        objectsOfRequest(request),
+        `request ${key} must be marked as one-way if, and only if, its client has sent it so`,
       );
     diverted.sentTo = leader;
     diverted.isInFlight = true;
