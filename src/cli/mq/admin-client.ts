@@ -81,7 +81,7 @@ export function timeText(ms: number, withMs = true): string {
     .replace(".", ",");
 }
 
-const jsonOf = <T>(body: Uint8Array): T => looseJson<T>(new TextDecoder().decode(body));
+export const jsonOf = <T>(body: Uint8Array): T => looseJson<T>(new TextDecoder().decode(body));
 
 /** A broker group that hosts a topic. */
 interface TopicGroup {

@@ -10,6 +10,7 @@ import {
   print,
   targetOptions,
 } from "./admin-client.ts";
+import { checkWritePermission, forceOption } from "./route-changes.ts";
 
 async function printConfigs(admin: Admin, addresses: readonly string[], code: number): Promise<void> {
   for (const address of addresses) {
@@ -21,9 +22,10 @@ async function printConfigs(admin: Admin, addresses: readonly string[], code: nu
 
 const writePermission = (verb: "wipe" | "add", code: number, about: string): AdminCommand => ({
   about,
-  options: [namesrv, option("b", "brokerName", "name", "the broker group; required")],
+  options: [namesrv, option("b", "brokerName", "name", "the broker group; required"), forceOption],
   async run(admin, options) {
     const brokerName = required(options, "b");
+    if (options.get("f") !== "true") await checkWritePermission(admin, brokerName, verb === "add");
     for (const address of admin.nameServers) {
       const count = (await admin.request(address, code, { brokerName })).fields[`${verb}TopicCount`];
       print(`${verb} write perm of broker[${brokerName}] in name server[${address}] OK, ${count}`);

@@ -26,6 +26,7 @@ import {
   timeText,
   topicOption,
 } from "./admin-client.ts";
+import { forceOption, prepareTopicChange } from "./route-changes.ts";
 
 async function updateTopic(admin: Admin, options: Options): Promise<void> {
   const topic = required(options, "t");
@@ -38,7 +39,10 @@ async function updateTopic(admin: Admin, options: Options): Promise<void> {
     attributes: [options.get("a"), options.get("f") === "true" && forceAttribute].filter(Boolean).join(","),
     order: options.get("o") ?? "false",
   };
-  for (const address of await admin.targets(options)) {
+  const targets = await admin.targets(options);
+  const isForced = fields.attributes.split(",").includes(forceAttribute);
+  await prepareTopicChange(admin, targets, { topic, perm: Number(fields.perm), isForced });
+  for (const address of targets) {
     await admin.request(address, requests.createTopic, fields);
     print(`create topic to ${address} success.`);
   }
@@ -46,7 +50,13 @@ async function updateTopic(admin: Admin, options: Options): Promise<void> {
 
 async function updatePermission(admin: Admin, options: Options): Promise<void> {
   const [topic, perm] = [required(options, "t"), required(options, "p")];
-  for (const address of await admin.targets(options)) {
+  const targets = await admin.targets(options);
+  await prepareTopicChange(admin, targets, {
+    topic,
+    perm: Number(perm),
+    isForced: options.get("f") === "true",
+  });
+  for (const address of targets) {
     type Config = { readonly [name in "readQueueNums" | "writeQueueNums" | "perm" | "order"]: unknown };
     const old = await admin.query<Config>(address, requests.getTopicConfig, { topic });
     const kept = (["readQueueNums", "writeQueueNums", "order"] as const).map((name) => [
@@ -199,7 +209,7 @@ export const topicCommands: AdminCommands = {
         "+name=value,-name",
         "attributes to set or remove, such as +message.type=FIFO",
       ),
-      option("f", "force", "true|false", "change the queues even if that reorders messages"),
+      forceOption,
       option("o", "order", "true|false", "marks the topic as ordered"),
       option("r", "readQueueNums", "number", "the number of read queues; 8 by default"),
       option("w", "writeQueueNums", "number", "the number of write queues; 8 by default"),
@@ -214,6 +224,7 @@ export const topicCommands: AdminCommands = {
       topicOption,
       ...targetOptions,
       option("p", "perm", "number", "2 to write, 4 to read, 6 for both; required"),
+      forceOption,
     ],
     run: updatePermission,
   },

@@ -1,8 +1,10 @@
 import { type Task, wait } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
+import { type GroupTable, groupTableIn, missingPauses } from "../broker/client/paused-groups.ts";
 import type { RegisteredGroup, TopicRoute } from "../broker/client/topic-route.ts";
 import { fixedTopicFields, permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
 import { looseJson } from "../broker/protocol/loose-json.ts";
+import { toJson } from "../broker/state/entries.ts";
 import { ClusterCalls, leaderOf } from "./cluster-calls.ts";
 import { QueueFault } from "./fault.ts";
 import type { QueueContext } from "./topic-leaders.ts";
@@ -77,6 +79,23 @@ export class TopicCreation {
     return true;
   }
 
+  private *copyPauses(groups: readonly RegisteredGroup[], gaining: readonly RegisteredGroup[]): Task<void> {
+    const { calls } = this;
+    const tables = new Map<RegisteredGroup, GroupTable>();
+    for (const group of groups)
+      tables.set(
+        group,
+        groupTableIn((yield* calls.ask(group, { code: requests.getAllConsumerGroups })).body),
+      );
+    for (const group of gaining)
+      for (const settings of missingPauses(tables.get(group) ?? {}, tables.values()))
+        yield* calls.ask(group, {
+          code: requests.createConsumerGroup,
+          fields: { ifAbsent: "true" },
+          body: toJson(settings),
+        });
+  }
+
   /** @returns true once the creation is complete. */
   private *attempt(groups: readonly RegisteredGroup[], isPatient: boolean): Task<true | undefined> {
     const { calls } = this;
@@ -91,6 +110,7 @@ export class TopicCreation {
       isPartial && having.length + lacking.length === groups.length && (yield* this.isUnused(having));
     const isNew = this.hasBegun || having.length === 0 || isInterrupted;
     if (isNew) groups.forEach(leaderOf);
+    if (isNew && lacking.length > 0 && groups.length > 1) yield* this.copyPauses(groups, lacking);
     const count = String(queues);
     const perm = String(permissions.read | permissions.write);
     const fields = {

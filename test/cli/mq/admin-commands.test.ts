@@ -5,6 +5,9 @@ import { messageCommands } from "#cli/mq/messages";
 import { serverCommands } from "#cli/mq/servers";
 import { statisticsCommands } from "#cli/mq/statistics";
 import { topicCommands } from "#cli/mq/topics";
+import { requests } from "#core/broker/protocol/codes";
+import { remotingProtocol } from "#core/broker/protocol/remoting";
+import { InProcessBroker } from "../../core/broker/support/own-broker.ts";
 import { InProcessCluster } from "../../prod/servers/broker/support/in-process-cluster.ts";
 
 const commands = {
@@ -100,5 +103,59 @@ describe("the commands of mqadmin", () => {
     expect(await run("topicRoute -t t")).to.include('"perm": 4');
     await run("addWritePerm -b g");
     expect(await run("topicRoute -t t")).to.include('"perm": 6');
+  });
+
+  describe("with a second broker group", () => {
+    let second: InProcessBroker;
+    let address: string;
+    let ticks: NodeJS.Timeout;
+    after(() => clearInterval(ticks));
+    const topics = ["t", "other", "keyed"];
+    const failureOf = (line: string) => run(line).then(() => "no failure", String);
+    const refusal =
+      "cannot move keys of topic keyed away from the broker group g: queue 0 may have ordered messages";
+    const finish = (offset: string) =>
+      cluster.broker.ask(requests.updateConsumerOffset, {
+        consumerGroup: "reader",
+        topic: "keyed",
+        queueId: "0",
+        commitOffset: offset,
+      });
+    before(async () => {
+      second = new InProcessBroker();
+      second.name = "h";
+      second.restart();
+      address = await cluster.listen(remotingProtocol, (connection) => second.accept(connection));
+      ticks = setInterval(() => second.clock.pass(200_000), 1);
+      cluster.broker.send("keyed", "first", { __SHARDINGKEY: "k" });
+      await cluster.register(topics);
+      await cluster.register([], "h", address);
+    });
+
+    it("extend a topic only once its keys are finished, and pass on the pauses first", async () => {
+      await run(`updateSubGroup -b ${cluster.addresses.broker} -g resting -s false`);
+      for (const target of [`-b ${address}`, "-c c"])
+        expect(await failureOf(`updateTopic ${target} -t keyed`))
+          .to.include(refusal)
+          .and.include("-f true");
+      expect(second.state.topics.has("keyed")).to.equal(false);
+      await run(`updateTopic -b ${address} -t t`);
+      expect([...second.state.groups.settings]).to.deep.equal([["resting", { consumeEnable: false }]]);
+      finish("1");
+      await run(`updateTopic -b ${address} -t keyed`);
+      await cluster.register(["t", "keyed"], "h", address);
+    });
+
+    it("change a write permission only if that moves no unfinished key, or by force", async () => {
+      cluster.broker.send("keyed", "second", { __SHARDINGKEY: "k" });
+      const readOnly = `updateTopicPerm -b ${cluster.addresses.broker} -t keyed -p 4`;
+      for (const line of ["wipeWritePerm -b g", readOnly])
+        expect(await failureOf(line)).to.include(`${refusal} that the group reader has not finished`);
+      await run("wipeWritePerm -b h");
+      expect(await failureOf("addWritePerm -b h")).to.include(refusal);
+      await run("addWritePerm -b h -f true");
+      await run("updateTopicPerm -c c -t keyed -p 4");
+      await run("wipeWritePerm -b g -f true");
+    });
   });
 });

@@ -9,6 +9,7 @@ import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-
 import { type Topic, toJson } from "../state/entries.ts";
 import { respondAfter } from "../steps.ts";
 import { configResponse, updateConfig } from "./config-requests.ts";
+import { unfinishedField } from "./topic-updates.ts";
 
 const encoder = new TextEncoder();
 /** Rows of a lag query that are computed in one turn. */
@@ -72,7 +73,10 @@ export class AdminRequests {
     const { state } = this.context;
     switch (code) {
       case requests.getTopicStats:
-        return reply(this.topicStats(topic));
+        return reply({
+          ...this.topicStats(topic),
+          ...(fields["checksOrder"] === "true" && { fields: unfinishedField(state, topic) }),
+        });
       case requests.getConsumeStats:
         return respondAfter(reply, this.consumeStats(consumerGroup, topic));
       case requests.getAllConsumeStats:

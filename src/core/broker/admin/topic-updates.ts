@@ -16,7 +16,7 @@ import {
 } from "../protocol/shapes.ts";
 import type { BrokerState } from "../state/broker-state.ts";
 import { isRefusal, refusals, type Topic, topicEntry } from "../state/entries.ts";
-import { type ResizeHazard, removesQueues, resizeHazardOf } from "../state/resize-hazards.ts";
+import { orderHazardOf, type ResizeHazard, removesQueues, resizeHazardOf } from "../state/resize-hazards.ts";
 
 /** RocketMQ's topic attributes, without the values that ask for behaviour that we do not have. */
 const allowed: ReadonlyMap<string, readonly string[]> = new Map([
@@ -69,17 +69,27 @@ function howToForce(current: Topic, topic: Topic): string {
   return `${remedy} add the attribute ${forceAttribute} (mqadmin updateTopic -a ${forceAttribute})`;
 }
 
-function describeHazard({ name, readQueues }: Topic, { kind, queue, group }: ResizeHazard): string {
-  const unsettled =
-    group === undefined ? "that no consumer group has read" : `that the group ${group} has not finished`;
+const unsettledText = ({ group }: ResizeHazard): string =>
+  group === undefined ? "that no consumer group has read" : `that the group ${group} has not finished`;
+
+const reorderingText = (hazard: ResizeHazard): string =>
+  `queue ${hazard.queue} may have ordered messages ${unsettledText(hazard)}, and later ones could overtake them. ` +
+  "Stop the producers, wait until the groups have no lag, and repeat the change";
+
+/** Our own field in a topic's statistics: why its message groups must not move to another broker group now. */
+export function unfinishedField(state: BrokerState, name: string): Fields {
+  const topic = state.topics.get(name);
+  const hazard = topic && orderHazardOf(state, topic);
+  return hazard === undefined ? {} : { unfinished: reorderingText(hazard) };
+}
+
+function describeHazard({ name, readQueues }: Topic, hazard: ResizeHazard): string {
+  const { kind, queue } = hazard;
   if (kind === "reorders")
-    return (
-      `cannot change the number of queues of topic ${name}: queue ${queue} may have ordered messages ${unsettled}, and later ones could overtake them. ` +
-      "Stop the producers, wait until the groups have no lag, and repeat the change"
-    );
+    return `cannot change the number of queues of topic ${name}: ${reorderingText(hazard)}`;
   const problem =
     kind === "strands"
-      ? `it has messages ${unsettled}, and they would become unreachable`
+      ? `it has messages ${unsettledText(hazard)}, and they would become unreachable`
       : "every consumer group has finished its messages, but a group that starts later or is reset would skip them";
   return (
     `cannot remove queue ${queue} of topic ${name}: ${problem}. ` +

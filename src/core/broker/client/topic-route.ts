@@ -48,7 +48,9 @@ interface RouteResponse {
   }[];
 }
 
-export const isWritable = ({ perm }: TopicRoute): boolean => (perm & permissions.write) !== 0;
+type KeyHost = Pick<TopicRoute, "name" | "perm">;
+
+export const isWritable = ({ perm }: KeyHost): boolean => (perm & permissions.write) !== 0;
 
 /**
  * A message group maps to the same broker group while that is writable, so draining one group moves no message group
@@ -58,11 +60,33 @@ export function routeOfMessageGroup(
   routes: readonly TopicRoute[],
   messageGroup: string,
 ): TopicRoute | undefined {
-  const hash = hashOf(messageGroup);
+  return routeOfHash(routes, hashOf(messageGroup));
+}
+
+function routeOfHash<Route extends KeyHost>(routes: readonly Route[], hash: number): Route | undefined {
   const home = routes[hash % routes.length];
   if (home !== undefined && isWritable(home)) return home;
   const writable = routes.filter(isWritable);
   return writable[Math.floor(hash / routes.length) % writable.length];
+}
+
+/** Enough to have every pair of a message group's first and second choice among 256 broker groups. */
+const sampledHashes = 65_536;
+
+/** The broker groups from which a change of a topic's routes moves message groups to others. */
+export function groupsLosingKeys(
+  before: readonly TopicRoute[],
+  after: readonly KeyHost[],
+): ReadonlySet<TopicRoute> {
+  const byName = (a: KeyHost, b: KeyHost): number => (a.name < b.name ? -1 : 1);
+  const [from, to] = [before.toSorted(byName), after.toSorted(byName)];
+  const pairs = from.length * to.length;
+  const losing = new Set<TopicRoute>();
+  for (let hash = 0; hash < Math.min(sampledHashes, pairs * pairs); hash++) {
+    const [source, target] = [routeOfHash(from, hash) ?? from[hash % from.length], routeOfHash(to, hash)];
+    if (source !== undefined && target !== undefined && source.name !== target.name) losing.add(source);
+  }
+  return losing;
 }
 
 /**

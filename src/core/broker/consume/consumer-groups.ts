@@ -114,7 +114,7 @@ export class Groups {
         return reply({ body: toJson({ subscriptionGroupTable, forbiddenTable: {} }) });
       }
       case requests.createConsumerGroup:
-        return this.update([jsonBody(body, groupShape)], reply);
+        return this.update([jsonBody(body, groupShape)], reply, fields["ifAbsent"] === "true");
       case requests.createConsumerGroups:
         return this.update(jsonBody(body, listShape).groupConfigList, reply);
       default:
@@ -125,10 +125,10 @@ export class Groups {
     }
   }
 
-  private update(groups: readonly NamedGroup[], reply: Reply): void {
+  private update(groups: readonly NamedGroup[], reply: Reply, ifAbsent = false): void {
     const { settings, free } = this.state.groups;
     if (groups.filter(({ name }) => !settings.has(name)).length <= free)
-      return this.write(groupsEntry({ groups }), reply);
+      return this.write(groupsEntry({ groups, ...(ifAbsent && { ifAbsent }) }), reply);
     const { groupsMax } = this.state.capacity;
     reply(
       refuse(

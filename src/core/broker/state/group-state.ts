@@ -4,7 +4,7 @@ import type { StateTables, Table } from "./state-tables.ts";
 
 export interface GroupUpdate {
   readonly groups: readonly NamedGroup[];
-  /** Set unless an administrator asked for the update: a group that exists keeps its settings. */
+  /** A group that exists keeps its settings. */
   readonly ifAbsent?: true;
   /** With these, the table has all groups from before format 2. */
   readonly completes?: true;

@@ -30,7 +30,7 @@ const isResize = (from: Topic, to: Topic): boolean => removesQueues(from, to) ||
 export function resizeHazardOf(state: BrokerState, to: Topic): ResizeHazard | undefined {
   const from = state.topics.get(to.name);
   if (from === undefined || !isResize(from, to)) return undefined;
-  return removalHazardOf(state, to) ?? orderHazardOf(state, from, to);
+  return removalHazardOf(state, to) ?? (movesGroups(from, to) ? orderHazardOf(state, from) : undefined);
 }
 
 function removalHazardOf(state: BrokerState, to: Topic): ResizeHazard | undefined {
@@ -40,11 +40,12 @@ function removalHazardOf(state: BrokerState, to: Topic): ResizeHazard | undefine
   return retained && { kind: "hides", queue: retained.id, group: undefined };
 }
 
-function orderHazardOf(state: BrokerState, from: Topic, to: Topic): ResizeHazard | undefined {
+/** The hazard of any change that moves a topic's message groups. */
+export function orderHazardOf(state: BrokerState, topic: Topic): ResizeHazard | undefined {
   // Retries and dead letters have no order.
-  if (!movesGroups(from, to) || isGroupTopic(to.name)) return undefined;
-  const unsettled = unsettledIn(state, to, (queue) =>
-    isMarkedOrdered(from) ? queue.end : state.placement.orderedEnd(queue),
+  if (isGroupTopic(topic.name)) return undefined;
+  const unsettled = unsettledIn(state, topic, (queue) =>
+    isMarkedOrdered(topic) ? queue.end : state.placement.orderedEnd(queue),
   );
   return unsettled && { kind: "reorders", ...unsettled };
 }

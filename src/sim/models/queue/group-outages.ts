@@ -1,7 +1,11 @@
 import { forEachConcurrently, runSteps, type Task, wait } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import type { RemotingRequest } from "../../../core/broker/client/remoting-links.ts";
+import type { RegisteredGroup } from "../../../core/broker/client/topic-route.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
+import type { RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { pause } from "../../../core/io/pause.ts";
+import { ClusterCalls } from "../../../core/queue/cluster-calls.ts";
 import { TopicCreation } from "../../../core/queue/create-topic.ts";
 import { DeadLetters } from "../../../core/queue/dead-letters.ts";
 import { GroupCalls } from "../../../core/queue/group-calls.ts";
@@ -10,12 +14,15 @@ import { Producer } from "../../../core/queue/producer.ts";
 import { Worker } from "../../../core/queue/worker.ts";
 import type { CreateService, ServiceWorld } from "../../engine/service.ts";
 import { BrokerGroups } from "../broker/brokers.ts";
+import { groupName } from "../broker/describe.ts";
+import { json, parse } from "../broker/model/frames.ts";
 import { secondGroupName } from "../broker/second-group.ts";
 import { plainBrokers, QueueProcess } from "./queue-process.ts";
 
 const topic = "orders";
 const group = "billing";
 const lateGroup = "latecomers";
+const pausedGroup = "paused";
 const queues = 2;
 const keys = Array.from({ length: 32 }, (_, number) => `customer-${number}`);
 const workerSettings = { topic, group, concurrency: 8, attempts: 1, leaseMs: 5_000 };
@@ -25,7 +32,7 @@ const explanation =
   "While a broker group is down, no key moves to another, and no creation, count or listing succeeds without it, even " +
   "for a new client after a restart of the name server. Keys use every queue of every group. A consumer group " +
   "that starts at the end does so at the same time in every broker group. The jobs of a response that is lost " +
-  "are delivered again under the same attempt.";
+  "are delivered again under the same attempt. A broker group learns of a pause before it gains a topic.";
 
 /** One of two broker groups stops for a while. Every job becomes a dead letter, and shows where it was stored. */
 class GroupOutages extends BrokerGroups {
@@ -77,7 +84,7 @@ class GroupOutages extends BrokerGroups {
       this.waitingForServers() === undefined &&
       [...this.run.nameServers.values()].every(({ model }) => model.leaderOf(secondGroupName) !== undefined);
     while (!isRegistered()) yield* pause(context.clock, 300 * millisecond);
-    yield* new TopicCreation(context, { name: topic, queues }).run(never);
+    yield* this.createDuringPause(operator);
     const workers = this.newProcess();
     workers.losesNextDelivery = true;
     workers.after(0, () => this.work(workers));
@@ -131,6 +138,24 @@ class GroupOutages extends BrokerGroups {
     yield* this.untilAllAreDead(operator);
     yield* this.workLate(operator);
     this.step = undefined;
+  }
+
+  /** The second broker group has missed the pause, as if it had been added later. */
+  private *createDuringPause({ context }: QueueProcess): Task<void> {
+    const calls = new ClusterCalls(context, undefined);
+    const ask = (name: string, request: Omit<RemotingRequest, "timeout">): Task<RemotingCommand> =>
+      calls.repeat(never, (groups) =>
+        calls.ask(groups.find((one) => one.name === name) as RegisteredGroup, request),
+      );
+    const body = json({ groupName: pausedGroup, consumeEnable: false });
+    yield* ask(groupName, { code: requests.createConsumerGroup, body });
+    yield* new TopicCreation(context, { name: topic, queues }).run(never);
+    const settings = yield* ask(secondGroupName, {
+      code: requests.getConsumerGroup,
+      fields: { group: pausedGroup },
+    });
+    const { consumeEnable } = parse<{ consumeEnable: boolean }>(settings.body);
+    this.check(!consumeEnable, "a broker group gains a topic without the pause of a consumer group");
   }
 
   /** As a worker with `from: "end"` does that crashes before it reaches the first broker group. */

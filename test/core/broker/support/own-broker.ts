@@ -43,6 +43,7 @@ export class InProcessBroker {
   readonly warnings: string[] = [];
   /** Takes effect at the next restart. */
   access: BrokerAcl | undefined;
+  name = "g";
   messaging: MessagingSettings | undefined;
   operation: OperationSettings | undefined;
   readonly disk = { isFull: false, freeBytes: Number.POSITIVE_INFINITY };
@@ -167,7 +168,7 @@ export class InProcessBroker {
     };
     const broker = new Broker({
       self,
-      name: "g",
+      name: this.name,
       address: { ip: "127.0.0.1", port: 30_911 },
       group: () => group,
       members: () => ({

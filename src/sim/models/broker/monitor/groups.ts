@@ -86,7 +86,8 @@ export class ConsumerGroupModel {
       settings: customized(one),
     }));
     const added = groups.filter((one) => !context.state().groups.settings.has(one.name));
-    return added.length > this.free ? forbidden : this.change({ kind: "groups", update: { groups } });
+    const update = { groups, ...(fields["ifAbsent"] === "true" && { ifAbsent: true as const }) };
+    return added.length > this.free ? forbidden : this.change({ kind: "groups", update });
   }
 
   private change(command: Command): Expectation {

@@ -73,7 +73,11 @@ export class InProcessCluster {
   }
 
   /** Tells the name server which topics the broker has. */
-  async register(topics: readonly string[]): Promise<void> {
+  async register(
+    topics: readonly string[],
+    brokerName = "g",
+    brokerAddr = this.addresses.broker,
+  ): Promise<void> {
     const registrar = new RemotingClient(this.tls);
     const topicConfigTable = Object.fromEntries(topics.map((name) => [name, topicConfig]));
     // The registration lasts as long as its connection.
@@ -81,7 +85,7 @@ export class InProcessCluster {
     await registrar.send(
       this.addresses.names,
       requests.registerBroker,
-      { brokerName: "g", brokerAddr: this.addresses.broker, clusterName: "c", brokerId: "0" },
+      { brokerName, brokerAddr, clusterName: "c", brokerId: "0" },
       bytesOfJson({ topicConfigSerializeWrapper: { topicConfigTable } }),
     );
   }
