@@ -70,7 +70,7 @@ export interface StoredJob {
   /** The topic that it was sent to, also for a dead letter. */
   readonly topic: string;
   readonly data: Uint8Array;
-  /** `data`, decoded as UTF-8. */
+  /** `data`, decoded as UTF-8. It is a getter, so `{ ...job }` does not copy it. */
   readonly text: string;
   readonly key: string | undefined;
   readonly headers: { readonly [name: string]: string };
@@ -106,7 +106,7 @@ export interface Job extends StoredJob {
   readonly attempt: number;
   /** The last error of an earlier attempt or, in a dead-letter topic, that of the dead letter. */
   readonly lastError: RecordedError | undefined;
-  /** An `AbortSignal` that is aborted after the worker's `timeoutMs`, or when the lease is lost. Another worker may then run the job. */
+  /** An `AbortSignal` that is aborted after the worker's `timeoutMs`, or when the lease is lost. Another worker may then run the job. It is a getter, like `text`. */
   readonly signal: NonNullable<CallOptions["signal"]>;
 }
 
