@@ -59,6 +59,10 @@ export class BrokerGroups implements SimService {
     this.probe = new BrokerClient(this.clients);
     this.audit = new TransactionAudit(new BrokerClient(this.clients));
     const master = legacy && new LegacyMaster(this.dice, legacy === "dledger", this.probe.nowMs);
+    for (const [offset, { id: key }] of master?.transactions ?? []) {
+      const intent = this.dice.pick(["commit", "commit", "rollback", "hang"] as const);
+      this.audit.payments.set(key, { key, intent, isAudited: true, offset });
+    }
     const base = master?.end ?? 0;
     const messages = new Map([...(master?.messages ?? [])].map(([at, bytes]) => [at, readMessage(bytes)]));
     this.run = {

@@ -9,6 +9,8 @@ import { plainTopic } from "../model/commands.ts";
 import { levelMs } from "../model/delays.ts";
 import { hash, type Message, type Properties, propertiesText, readMessage } from "../model/messages.ts";
 import { StateModel } from "../model/state.ts";
+import { grpcGroup } from "../model/transactions.ts";
+import { payersGroup, paymentsTopic } from "../workload/names.ts";
 
 const host = { ip: "10.9.9.9", port: 10_911 };
 const reviveTopic = "rmq_sys_REVIVE_LOG_old";
@@ -24,6 +26,8 @@ export class LegacyMaster {
   end = 0;
   /** Half messages without a decision. They name no producer, so the group does not take them over. */
   undecided = 0;
+  /** The undecided transactions that the group takes over, by the commit log offset of their latest half message. */
+  readonly transactions: Map<number, { readonly id: string; readonly group: string }> = new Map();
   private readonly dice: Dice;
   private readonly isDledger: boolean;
   private readonly records: Uint8Array[] = [];
@@ -54,7 +58,7 @@ export class LegacyMaster {
       () => this.send(),
       () => this.delayByLevel(),
       () => this.delayByTimer(),
-      () => this.transact(),
+      () => (dice.oneIn(2) ? this.transact() : this.pay()),
     ];
     for (let left = 40; left > 0; left--) dice.pick(steps)();
   }
@@ -151,6 +155,33 @@ export class LegacyMaster {
     );
   }
 
+  /** A producer's transaction. Each check has stored its half message again. */
+  private pay(): void {
+    const { dice } = this;
+    const [id, isGrpc] = [`old-payment-${this.end}`, dice.oneIn(2)];
+    const properties = {
+      UNIQ_KEY: id,
+      TRAN_MSG: "true",
+      REAL_TOPIC: paymentsTopic,
+      REAL_QID: "0",
+      ...(isGrpc ? { PGROUP: paymentsTopic, __BORNHOST: host.ip } : { PGROUP: payersGroup }),
+    };
+    const copies = Array.from({ length: dice.between(1, 3) }, () =>
+      this.store("RMQ_SYS_TRANS_HALF_TOPIC", 0, properties, id),
+    );
+    const outcome = dice.pick(["undecided", "undecided", "recorded", "committed"]);
+    if (outcome === "recorded")
+      this.store("RMQ_SYS_TRANS_OP_HALF_TOPIC", 0, {}, `${dice.pick(copies).queueOffset},`);
+    // The master has stopped before it recorded the decision.
+    else if (outcome === "committed")
+      this.queued.push(this.store(paymentsTopic, 0, { UNIQ_KEY: id }, id, 0x8));
+    else
+      this.transactions.set((copies.at(-1) as Message).commitLogOffset, {
+        id,
+        group: isGrpc ? grpcGroup : payersGroup,
+      });
+  }
+
   /** A consumer pops two messages of queue 0, and acknowledges some. @param isRevived the master has handled the rest. */
   private pop(isRevived: boolean): void {
     const popped = [0, 1].map(() =>
@@ -189,6 +220,7 @@ export class LegacyMaster {
     const topicConfigTable = {
       orders: queues(4),
       order: queues(2, 4),
+      [paymentsTopic]: queues(1),
       TBW102: queues(8, 7),
       BenchmarkTest: queues(1_024),
       SELF_TEST_TOPIC: queues(1),
@@ -214,6 +246,7 @@ export class LegacyMaster {
       plainTopic("orders", 4),
       { ...plainTopic("order", 2), permission: 4 },
       plainTopic("recent", 2),
+      plainTopic(paymentsTopic, 1),
       plainTopic(`%RETRY%${popGroup}`, 1),
     ];
     for (const topic of topics) model.topics.set(topic.name, topic);
@@ -235,6 +268,8 @@ export class LegacyMaster {
       offset("pull-a", 2, model.queue("orders", 2).all.length),
     ]);
     for (const [commitLogOffset, due] of this.delayed) model.delayed.set(commitLogOffset, due);
+    for (const [offset, half] of this.transactions)
+      model.transactions.begin(offset, { ...half, topic: paymentsTopic, checks: 0, checkAt: 0, waitMs: 0 });
     for (const { message, until } of this.held) {
       const order = hash(message.properties["__SHARDINGKEY"]);
       model.subscribe(popGroup, "orders").open.push({

@@ -52,7 +52,7 @@ export function startsTransaction(properties: Properties, sysFlag: number, recon
 /** A half message as it is committed or discarded, apart from its store time and host. */
 export function decidedCopy(half: Message, isCommit: boolean): Message {
   const { TRAN_MSG: _, ...kept } = half.properties;
-  if (isCommit) return { ...withProperties(half, kept), sysFlag: half.sysFlag ^ 0xc };
+  if (isCommit) return { ...withProperties(half, kept), sysFlag: (half.sysFlag & ~0xc) | 8 };
   const properties = { ...kept, REAL_TOPIC: half.topic, REAL_QID: String(half.queue) };
-  return { ...withProperties(half, properties), sysFlag: half.sysFlag ^ 4, topic: discardTopic, queue: 0 };
+  return { ...withProperties(half, properties), sysFlag: half.sysFlag & ~0xc, topic: discardTopic, queue: 0 };
 }

@@ -168,7 +168,7 @@ export class MessageRetentionModel {
       if (kind === "queued" && this.context.state().format < 5)
         return "a queued message is copied before format 5";
       const offsets = { queueOffset: 0, commitLogOffset: 0 };
-      const original = kind === "delayed" ? this.original(id) : history.messages.get(id);
+      const original = kind === "delayed" || kind === "half" ? this.original(id) : history.messages.get(id);
       const problem = difference("copy", { ...command.message, ...offsets }, { ...original, ...offsets });
       if (problem !== undefined) return problem;
       copies.push(command.message);

@@ -14,7 +14,7 @@ const releaseInterval = 200 * millisecond;
 const expiryInterval = second + releaseInterval;
 const postponement = second + releaseInterval;
 
-/** A legacy master keeps a delayed message in a system topic, with its destination in its properties. */
+/** A legacy master keeps a delayed or half message in a system topic, with its destination in its properties. */
 export function destinationOf(message: Message, base: number): Message {
   const { REAL_TOPIC: topic, REAL_QID: queue } = message.properties;
   return message.commitLogOffset < base && topic !== undefined

@@ -7,13 +7,14 @@ import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields } from "../model/frames.ts";
-import { forRemoting, type Properties, readMessages } from "../model/messages.ts";
+import { forRemoting, type Message, type Properties, readMessages } from "../model/messages.ts";
 import { placed } from "../model/placement.ts";
 import { type Expected, forbidden, mismatch, mismatchAll, notServing, success } from "../model/responses.ts";
 import { decidedCopy, grpcGroup, type Transaction } from "../model/transactions.ts";
 import { afterConfirmation, afterWrite, type MonitorContext } from "./context.ts";
 import type { Expectation, MonitoredLink, Pending, RequestObserver } from "./link.ts";
 import type { AppendResult, Write } from "./log-tap.ts";
+import { destinationOf } from "./timers.ts";
 
 type Explanation = ((result: AppendResult) => void) | string;
 
@@ -81,6 +82,12 @@ export class TransactionMonitor {
 
   private find(offset: number): Transaction | undefined {
     return this.context.state().transactions.all.get(offset);
+  }
+
+  private halfAt(offset: number): Message | undefined {
+    const { messages, base } = this.context.history;
+    const stored = messages.get(offset);
+    return offset < base ? stored && { ...destinationOf(stored, base), queueOffset: 0 } : stored;
   }
 
   /** The time from a transaction's start, or its last check, to its next. */
@@ -180,7 +187,7 @@ export class TransactionMonitor {
           const one = this.find(commitLogOffset);
           const isOwn = one?.group === grpcGroup && one.topic === topic;
           const isDue = isOwn && (one.checks > 0 || !this.isEarly(commitLogOffset, one));
-          return (isDue && context.history.messages.get(commitLogOffset)) || [];
+          return (isDue && this.halfAt(commitLogOffset)) || [];
         });
         for (const { commitLogOffset } of messages) {
           this.checkRotation(commitLogOffset, poll);
@@ -214,7 +221,7 @@ export class TransactionMonitor {
   readonly checked: RequestObserver = (link, { fields, body }) => {
     const { context } = this;
     const offset = Number(fields["commitLogOffset"]);
-    const [one, half] = [this.find(offset), context.history.messages.get(offset)];
+    const [one, half] = [this.find(offset), this.halfAt(offset)];
     const fail = (problem: string) => void context.fail("broker-response", [aboutMessage(offset)], problem);
     if (one === undefined || half === undefined || one.decision !== undefined)
       return fail("a producer is asked about a transaction that is not pending");
@@ -316,7 +323,7 @@ export class TransactionMonitor {
   private problemOfCopy(command: Command): string | undefined {
     const { context } = this;
     const [offset = -1] = offsetsOf(command);
-    const [one, half] = [this.find(offset), context.history.messages.get(offset)];
+    const [one, half] = [this.find(offset), this.halfAt(offset)];
     if (command.kind !== "message" || one === undefined || half === undefined)
       return "the entry decides no transaction";
     const isCommit = command.note.commits !== undefined;

@@ -12,6 +12,7 @@ export const replyTopic = "cluster_REPLY_TOPIC";
 export const passingTopics = ["order", "ders", "pull-a"] as const;
 /** The client ids of the producers that brokers send requests to. */
 export const producerIds = ["producer-0", "producer-1"] as const;
+export const payersGroup = "payers";
 export const pullGroups = ["pull-a", "pull-b"] as const;
 export const popGroups = ["pop-a", "a", "failing"] as const;
 

@@ -6,10 +6,8 @@ import { json } from "../model/frames.ts";
 import { propertiesText, readMessages } from "../model/messages.ts";
 import { grpcGroup } from "../model/transactions.ts";
 import type { BrokerClient } from "./client.ts";
-import { mainTopic, passingTopics, paymentsTopic, tags } from "./names.ts";
+import { mainTopic, passingTopics, payersGroup, paymentsTopic, tags } from "./names.ts";
 import type { Payment, TransactionAudit } from "./transaction-audit.ts";
-
-const ownGroup = "payers";
 
 /** Begins and ends transactions, and answers checks, both as a remoting producer and as the gRPC proxy. */
 export class TransactionalProducer {
@@ -35,7 +33,11 @@ export class TransactionalProducer {
   /** Continues after the faults, until every transaction is settled. */
   private *stayReachable(): Task<void> {
     const { client } = this;
-    const heartbeat = { clientID: this.id, producerDataSet: [{ groupName: ownGroup }], consumerDataSet: [] };
+    const heartbeat = {
+      clientID: this.id,
+      producerDataSet: [{ groupName: payersGroup }],
+      consumerDataSet: [],
+    };
     while (this.audit.isOpen) {
       if (client.dice.oneIn(15)) client.disconnect();
       yield* client.sendToLeader({ code: requests.heartBeat, body: json(heartbeat) });
@@ -73,7 +75,7 @@ export class TransactionalProducer {
       intent: dice.pick(["commit", "commit", "commit", "rollback", "race", "race", "hang"]),
       isAudited: topic === paymentsTopic,
     };
-    const [group, tag] = [dice.oneIn(2) ? grpcGroup : ownGroup, dice.pick(tags)];
+    const [group, tag] = [dice.oneIn(2) ? grpcGroup : payersGroup, dice.pick(tags)];
     const properties = {
       UNIQ_KEY: payment.key,
       TRAN_MSG: "true",
@@ -114,10 +116,11 @@ export class TransactionalProducer {
       const payment = this.audit.payments.get(properties["UNIQ_KEY"] ?? "");
       if (payment === undefined) continue;
       payment.isChecked = true;
-      const group = properties["PGROUP"];
+      // RocketMQ's proxy has named the topic instead.
+      const group = properties["PGROUP"] === paymentsTopic ? grpcGroup : properties["PGROUP"];
       // Only remoting producers mark their answers.
       if (hasChecker && !this.client.dice.oneIn(5))
-        this.client.fork(this.end(payment, group, commitLogOffset, group === ownGroup));
+        this.client.fork(this.end(payment, group, commitLogOffset, group === payersGroup));
     }
   }
 
