@@ -26,7 +26,7 @@ function bookieOutage(world: FaultControls): void {
   });
 }
 
-/** One of three bookies stays down, and streams must keep accepting records on the other two. */
+/** One of three bookies stays down, and streams must keep accepting records on the other two. In some runs one is read-only. */
 export const streamOutage: Scenario = bookieScenario({
   name: "stream-outage",
   summary: "streams continue while one of three bookies is down",
@@ -45,6 +45,7 @@ export const streamOutage: Scenario = bookieScenario({
     interleave: { first: 14 * second, about: 1 * second },
     race: { first: 14 * second, about: 1 * second },
     stepError: { first: 14 * second, about: 2 * second },
+    readOnlyBookie: { oneIn: [0, 0, 1] },
     laneLag: { min: 10 * second, max: 40 * second },
   },
   nemesis: bookieOutage,

@@ -46,6 +46,10 @@ describe("e2e: the cluster guide, Write Proxy", function () {
 
   before(async () => {
     await shell.startBookies();
+    // The previous section of the guide leaves the first bookie read-only.
+    const daemon = `SERVICE_PORT=3181 ./${service}/bin/dlog-daemon.sh`;
+    await type(`${daemon} stop bookie`);
+    await type(`${daemon} start bookie --conf \${DL_HOME}/${service}/conf/bookie-1.conf --readonly`);
     await type(
       `${service}/bin/dlog admin bind -dlzr 127.0.0.1:2181 -dlzw 127.0.0.1:2181 -s 127.0.0.1:2181 -bkzr 127.0.0.1:2181 -l /messaging/bookkeeper/ledgers -i false -r true -c ${namespace}`,
     );
@@ -100,8 +104,7 @@ describe("e2e: the cluster guide, Write Proxy", function () {
   });
 
   it("reports why writes are blocked while there are too few bookies", async () => {
-    for (const port of [3182, 3183])
-      await type(`SERVICE_PORT=${port} ./${service}/bin/dlog-daemon.sh stop bookie`);
+    await type(`SERVICE_PORT=3182 ./${service}/bin/dlog-daemon.sh stop bookie`);
     const reason = "3 bookies are needed, but only 1 are writable";
     await startWriter("stream-3");
     await until(`grep "^waiting: .*${reason}" stream-3.err`);

@@ -9,7 +9,7 @@ import { unlessMissing } from "../metadata/unless-missing.ts";
 
 export interface Attendance {
   readonly writable: readonly BookieId[];
-  /** Bookies that have a cookie but are not registered, and are expected to return. */
+  /** Bookies that have a cookie but are down or read-only, and are expected to become writable again. */
   readonly absent: readonly BookieId[];
 }
 
@@ -22,7 +22,7 @@ export function* readAttendance(metadata: Metadata, root: string): Task<Attendan
       unlessMissing<readonly string[]>((done) => metadata.children(markers, done)),
     )) ?? [];
   const cookies = yield* enrolledBookies({ port: metadata, root });
-  const { writable, readOnly } = yield* bookieIds(metadata, root);
-  const excluded = new Set([...leaving, ...writable, ...readOnly]);
+  const { writable } = yield* bookieIds(metadata, root);
+  const excluded = new Set([...leaving, ...writable]);
   return { writable, absent: cookies.filter((id) => !excluded.has(id)) };
 }

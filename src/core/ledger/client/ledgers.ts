@@ -44,8 +44,8 @@ export interface CreateLedger {
   readonly ownEntryIds: boolean;
   readonly deferredSync: boolean;
   /**
-   * If too few bookies are writable, fill the ensemble with absent ones, as long as every entry can reach an
-   * ack quorum. The ledger is under-replicated until they return or are replaced.
+   * If too few bookies are writable, fill the ensemble with absent or read-only ones, as long as every entry can
+   * reach an ack quorum. The ledger is under-replicated until they return or are replaced.
    */
   readonly allowsAbsentBookies?: boolean;
 }

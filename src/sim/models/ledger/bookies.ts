@@ -134,7 +134,7 @@ export interface BookieRoleOptions {
 }
 
 interface MachineOptions extends Required<BookieRoleOptions> {
-  readonly readOnlyStarts: ServiceFault;
+  startsReadOnly(node: string): boolean;
   readonly startsWithoutBatches: ServiceFault;
 }
 
@@ -181,10 +181,10 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     ports: MachinePorts,
     options: MachineOptions,
   ) {
-    const { readOnlyStarts, startsWithoutBatches, clientFaults, observers } = options;
+    const { startsWithoutBatches, clientFaults, observers } = options;
     // Like a restart with another release, or with Apache's bookie, at the same address.
     const limits = startsWithoutBatches.strikes() ? { ...options.limits, batchAddsMax: 0 } : options.limits;
-    this.isReadOnly = readOnlyStarts.strikes();
+    this.isReadOnly = options.startsReadOnly(node);
     this.cluster = cluster;
     this.host = address.replace(/:\d+$/, "");
     this.id = `${this.host}:${port}`;
@@ -495,6 +495,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 /** Complete bookies, as they run in production. Every response is checked against `BookieModel`. */
 export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
   const clientFaults = options.clientFaults ?? new ClientFaults(cluster.world);
+  const readOnlyStarts = new ServiceFault(cluster.world, "readOnlyBookie");
   const all = {
     limits: smallLimits,
     journal,
@@ -502,7 +503,11 @@ export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {})
     extraDirectories: [],
     ...options,
     clientFaults,
-    readOnlyStarts: new ServiceFault(cluster.world, "readOnlyBookie"),
+    startsReadOnly(node: string): boolean {
+      // A bookie may stay read-only for good, and a cluster without spares can do without only one.
+      const machines = cluster.world.machines["bookie"] ?? [];
+      return (machines.length > 3 || node === machines[0]?.node) && readOnlyStarts.strikes();
+    },
     startsWithoutBatches: new ServiceFault(cluster.world, "bookieWithoutBatches"),
   };
   return {
