@@ -495,6 +495,10 @@ export class Group implements LinkGroup {
 
   /** Lasts until the process exits. After a restart, the configuration applies. */
   setReadOnly(readOnly: boolean, done: Done<void>): void {
+    if (this.isHeld && !readOnly) {
+      const why = `node ${this.self} stays read-only while another cluster may serve its group. Its log and \`quorumlog status\` give the remedy`;
+      return done(new LogError("bad-configuration", why), undefined);
+    }
     this.intake.setReadOnly(readOnly);
     if (this.serving(done)) done(undefined, undefined);
   }

@@ -239,6 +239,15 @@ describe("whether proxies, name servers and machines are safe to stop", () => {
 });
 
 describe("the problems of a cluster", () => {
+  it("do not advise making a restored node writable while it waits for its former members", () => {
+    const group = groupOf(["voter"]);
+    const held = withRaft(group.servers[0], { intake: "read-only" }, ["it waits for n1"]);
+    const servers = [{ ...held, report: { ...held.report, notReadyCodes: ["rival"] } }];
+    const { problems } = overviewOf(snapshotOf({ groups: [{ ...group, servers }] }));
+    expect(problems.map(({ code }) => code)).to.deep.equal(["no-writes", "not-ready"]);
+    expect(JSON.stringify(problems)).to.contain("after a restore").but.not.contain("readonly");
+  });
+
   it("include a broker that has every entry, but has not indexed them", () => {
     const group = groupOf(three);
     const [first, ...others] = group.servers;

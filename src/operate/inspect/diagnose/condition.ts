@@ -39,6 +39,10 @@ export const rejectsConnections = ({ report, failure }: Server): boolean =>
   failure?.code === "certificate" ||
   report?.notReadyCodes?.some((code) => code === "certificate" || code === "no-descriptors") === true;
 
+/** It is read-only because another cluster serves its group, or may. */
+export const suspectsRival = ({ report }: Server): boolean =>
+  report?.notReadyCodes?.includes("rival") === true;
+
 /** It runs, so it may well serve, but its state is not known. */
 export const isOpaque = ({ failure }: Server): boolean =>
   failure?.kind === "no-report" || failure?.kind === "refused";

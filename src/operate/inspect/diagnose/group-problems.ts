@@ -10,6 +10,7 @@ import {
   lostEntries,
   majorityOf,
   rejectsConnections,
+  suspectsRival,
   unfit,
 } from "./condition.ts";
 import { critical, note, type Problem, warning } from "./problem.ts";
@@ -45,7 +46,7 @@ function writeProblem(group: RaftGroup): Problem | undefined {
     const others = listed(voters.filter((voter) => !able.includes(voter)).map(({ name }) => name));
     const count = `it needs ${needed} of ${voters.length} voters, and has ${able.length}`;
     const text = `${title} has no quorum: ${voters.length === 1 ? "its only voter is out of service" : count}.`;
-    const advice = `Bring back ${others}. If the disks of a majority are lost, see \`quorumlog recover --help\`.`;
+    const advice = `Start ${others}, or wait if they are starting. Only if the disks of a majority are lost, see \`quorumlog recover --help\`.`;
     return critical("no-quorum", text, advice);
   }
   const leader = leaderOf(group);
@@ -65,6 +66,14 @@ function writeProblem(group: RaftGroup): Problem | undefined {
       "no-writes",
       text,
       "Free disk space on those members, or restore them as described below.",
+    );
+  }
+  if (leader !== undefined && suspectsRival(leader)) {
+    const text = `${title} rejects writes until ${leader.name} knows that no other member serves it.`;
+    return critical(
+      "no-writes",
+      text,
+      "That is normal just after a restore. If it lasts, see the reason below.",
     );
   }
   const intake = leader?.report?.raft?.intake ?? "open";
@@ -170,7 +179,7 @@ export function* groupProblems(group: RaftGroup): Iterable<Problem> {
         "It fetches one from any broker that has it. Otherwise, replace no disk until retention has moved on.";
       yield warning("snapshot-corrupt", text, advice, server);
     }
-    if (raft.intake === "read-only")
+    if (raft.intake === "read-only" && !suspectsRival(server))
       yield note(
         "read-only",
         `${who} is read-only.`,

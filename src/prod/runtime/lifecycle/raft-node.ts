@@ -278,7 +278,8 @@ export class RaftNode {
       connected ? [] : [peer],
     );
     const reasons = this.statuses().flatMap((status) => groupNotReady(status, unreachable, this.joins));
-    reasons.push(...this.guards.flatMap(({ obstacle }) => obstacle ?? []));
+    for (const { obstacle } of this.guards)
+      if (obstacle !== undefined) reasons.push({ code: "rival", text: obstacle });
     if (this.disk.isStarved) reasons.unshift(noDescriptors);
     // Peer refusals only explain why a node is not ready. They do not make a participating node unready.
     if (reasons.length > 0) reasons.push(...this.refusals.reasons());

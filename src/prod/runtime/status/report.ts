@@ -35,7 +35,7 @@ export interface ServerReport extends ServiceFacts {
   readonly certificateDays?: number | undefined;
 }
 
-export type NotReadyCode = "no-leader" | "no-quorum" | "certificate" | "no-descriptors" | "other";
+export type NotReadyCode = "no-leader" | "no-quorum" | "certificate" | "no-descriptors" | "rival" | "other";
 
 /** Why a server is not ready. A reason has a code of its own if the diagnosis depends on it. */
 export type NotReadyReason = string | { readonly code: NotReadyCode; readonly text: string };

@@ -22,7 +22,7 @@ type Directory = "former" | "restored" | "empty" | "emptied" | "none";
 
 /**
  * An operator restores the first member, and makes mistakes with the others: some keep running, and some return with
- * their former directories. In the end, all directories of the former cluster are emptied.
+ * their former directories. The operator also runs `log readonly off`. In the end, all directories of the former cluster are emptied.
  */
 class Rivals implements SimService {
   readonly roles = {
@@ -78,6 +78,14 @@ class Rivals implements SimService {
       });
     }
     this.use(first, "restored");
+  }
+
+  /** The operator sees a read-only leader, and tries to make it writable. */
+  private *overrule(own: Group, { clock }: MachinePorts): Task<void> {
+    while (this.finishedAt === undefined) {
+      yield* pause(clock, 300 * millisecond);
+      own.setReadOnly(false, () => undefined);
+    }
   }
 
   private startAppenders(cluster: string, acknowledged: (sentAt: Micros) => void): void {
@@ -170,6 +178,7 @@ class Rivals implements SimService {
     yield* wait<void>((done) => node.start((error) => done(error, undefined)));
     const own = node.groups.get(group) as Group;
     this.running.set(self, own);
+    if (directory === "restored") runSteps(this.overrule(own, ports));
     const probe = (peer: PeerAddress, done: Done<Probed>): void =>
       runTask(this.probe(peer, ports), (error, probed) => done(error, probed as Probed));
     yield* new RivalGuard({ clock: ports.clock, group: own, probe, report: () => undefined }).start();
