@@ -1,7 +1,13 @@
+import { spawnSync } from "node:child_process";
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
 import { expect } from "chai";
 import { redis } from "quorumlog/simulate";
+import { projectRoot } from "../support/sources.ts";
 import { expected } from "./packages/redis-sessions.js";
-import { statementsIn, withPackages } from "./support/installed.ts";
+import { packagesRoot, statementsIn, withPackages } from "./support/installed.ts";
+import { codeBlocks } from "./support/manuals.ts";
 import { inProject } from "./support/project.ts";
 import { isFull } from "./support/scale.js";
 
@@ -17,6 +23,24 @@ async function runClient(name: string, settings = {}, options = {}) {
 }
 
 describe("Redis in a simulation", () => {
+  it("loses orders in the manual's example, unless it syncs every write", () => {
+    using project = fs.mkdtempDisposableSync(path.join(os.tmpdir(), "quorumlog-redis-"));
+    const modules = path.join(project.path, "node_modules");
+    fs.mkdirSync(modules);
+    fs.symlinkSync(projectRoot, path.join(modules, "quorumlog"));
+    for (const name of ["ioredis", "js-redis-server"])
+      fs.symlinkSync(path.join(packagesRoot, "node_modules", name), path.join(modules, name));
+    const run = (example: string) => {
+      fs.writeFileSync(path.join(project.path, "example.mjs"), example);
+      const env = { QUORUMLOG_SEEDS: "3" };
+      return spawnSync(process.execPath, ["example.mjs"], { cwd: project.path, env, encoding: "utf8" });
+    };
+    const example = codeBlocks("docs/simulate/databases.md", "js").at(-1);
+    expect(run(example).stderr).to.include("an acknowledged write was lost");
+    const { status, stderr } = run(example.replace("everysec", "always"));
+    expect(status, stderr).to.equal(0);
+  });
+
   for (const [persistence, kept] of [
     ["always", ["1", "1", null]],
     ["everysec", ["1", null, null]],

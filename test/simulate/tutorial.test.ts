@@ -68,11 +68,14 @@ describe("the tutorial", () => {
     });
 
   it("leads to a manual whose example and commands work", () => {
-    const [example] = blocks("docs/simulate/services.md", "js");
+    const [forgetful, example] = blocks("docs/simulate/services.md", "js");
+    fs.writeFileSync(path.join(project, "server.js"), forgetful);
+    fs.writeFileSync(path.join(project, "example.js"), example);
+    const lost = spawnSync(process.execPath, ["example.js"], { cwd: project, env: {} });
+    expect(`${lost.stdout}`).to.include("an acknowledged write was lost");
     const options = /simulate\((\{.*\})\)\);/s.exec(example)[1];
     const files = {
       "server.js": read("test/simulate/services/list.js"),
-      "example.js": example,
       "notes.sim.js": `export default ${options};`,
     };
     for (const [name, text] of Object.entries(files)) fs.writeFileSync(path.join(project, name), text);
@@ -82,10 +85,7 @@ describe("the tutorial", () => {
       .replace("1..500 --jobs 4", "1..2 --jobs 1")
       .trim()
       .split("\n");
-    for (const args of [
-      [...runners.mocha.command, "example.js"],
-      ...commands.map((line) => line.split(" ")),
-    ]) {
+    for (const args of [["example.js"], ...commands.map((line) => line.split(" "))]) {
       const env = { QUORUMLOG_SEED: args.includes("example.js") ? "1" : undefined };
       const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: project, env });
       expect(status, `${stdout}${stderr}`).to.equal(0);
