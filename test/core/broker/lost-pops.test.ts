@@ -46,6 +46,14 @@ describe("a pop whose response was lost", () => {
     expect([pop("next"), pop("third")]).to.deep.equal([["a1:1", "b1:1"], []]);
   });
 
+  it("returns the rest of a large pop, although the log refuses its first part", () => {
+    group.sendMany("c", 100, false);
+    expect(pop("lost", { maxMsgNums: 128 })).to.have.length(102);
+    group.broker.faults.push("pending-full");
+    expect(report("lost")).to.equal(responseCodes.notServing);
+    expect(pop("next", { maxMsgNums: 128 }).filter((text) => text.endsWith(":1"))).to.have.length(102);
+  });
+
   it("returns a message once that did not fit into its response", () => {
     group.broker.faults.push(undefined, "pending-full");
     expect(pop("lost", { maxMsgBytes: 1 })).to.deep.equal(["a1:1"]);

@@ -1,3 +1,4 @@
+import { commandsMax } from "../../commitlog/limits.ts";
 import type { BrokerContext } from "../context.ts";
 import type { RemotingResponse } from "../protocol/remoting-server.ts";
 import type { Subscription } from "../state/deliveries.ts";
@@ -44,13 +45,20 @@ export class PopReturns {
     done: (result: RemotingResponse) => void,
   ): void {
     if (held.length === 0) return done({});
-    const keys = held.map((delivery) => keyOf(pop, delivery));
-    for (const key of keys) this.unapplied.add(key);
-    const entries = held.map((delivery) => receiptEntry({ ...receiptFor(pop, delivery), until: now }));
-    this.context.log.append(entries, (refusal) => {
-      if (refusal === undefined) for (const key of keys) this.unapplied.delete(key);
-      done(refusal ?? {});
-    });
+    let [left, result]: [number, RemotingResponse] = [held.length, {}];
+    // The log takes a limited number of entries at once, and the refusal of one part must not hold back the others.
+    for (let from = 0; from < held.length; from += commandsMax) {
+      const part = held.slice(from, from + commandsMax);
+      const keys = part.map((delivery) => keyOf(pop, delivery));
+      for (const key of keys) this.unapplied.add(key);
+      const entries = part.map((delivery) => receiptEntry({ ...receiptFor(pop, delivery), until: now }));
+      this.context.log.append(entries, (refusal) => {
+        if (refusal === undefined) for (const key of keys) this.unapplied.delete(key);
+        result = refusal ?? result;
+        left -= part.length;
+        if (left === 0) done(result);
+      });
+    }
   }
 
   /** Call when the surplus is forgotten. */
