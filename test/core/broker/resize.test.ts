@@ -149,6 +149,19 @@ describe("a change of a topic's queues", () => {
     expect(drain()).to.include.members([...keys, "delayed", "half"]);
   });
 
+  for (const queues of [1, 2, 3, 5, 8])
+    it(`delivers the delayed and half messages without a key of every queue, after a change to ${queues} queues`, () => {
+      const ids = [..."0123"];
+      for (const e of ids) broker.send("t", `delayed ${e}`, { TIMER_DELAY_MS: "5000" }, { e });
+      const transactions = ids.map((e) => idIn(broker.send("t", `half ${e}`, half, { e })));
+      expect(resize(queues).code).to.equal(0);
+      // A release that is refused as misplaced is repeated at once, which would never let the clock settle.
+      broker.appendDelay = second / 100;
+      expect(transactions.map((id) => commit(broker, id))).to.deep.equal([0, 0, 0, 0]);
+      broker.clock.pass(6 * second);
+      expect(drain()).to.have.members(ids.flatMap((e) => [`delayed ${e}`, `half ${e}`]));
+    });
+
   it("stores no message in a write queue that is not read", () => {
     resize(2, 4);
     for (const key of "abcd") keyed(key);

@@ -87,7 +87,9 @@ export class Placement {
     const counts = this.topics.get(topic);
     if (counts === undefined) return queue;
     if ((this.placements.get(topic)?.movedAt ?? -1) < id) return readableQueue(counts, queue);
-    return queueOfGroup(counts, order === 0 || isGroupTopic(topic) ? queue : order);
+    if (order !== 0 && !isGroupTopic(topic)) return queueOfGroup(counts, order);
+    // `isOutdated` passes the result in again and must get it back, so a queue's number is not mixed as a hash is.
+    return readableQueue(counts, queue % whole(counts.writeQueues));
   }
 
   /** Whether the leader chose a message's queue before a change that has made it the wrong one. */

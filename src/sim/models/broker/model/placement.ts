@@ -4,7 +4,7 @@ import type { Queue, StateModel } from "./state.ts";
 
 const isCopyTopic = (name: string): boolean => /^%(RETRY|DLQ)%/.test(name);
 
-/** The queue for a hash, or for a queue that may no longer be written. */
+/** The queue for a hash. */
 export const spread = ({ readQueues, writeQueues, mixesHashes }: Topic, value: number): number =>
   ((mixesHashes ? Number(((BigInt(value) * 2_654_435_761n) % 2n ** 32n) / 4_096n) : value) % writeQueues) %
   readQueues;
@@ -20,7 +20,8 @@ export function placed(state: StateModel, message: Message, id: number): Message
   if ((state.remappedAt.get(topic.name) ?? -1) < id)
     return { ...message, queue: message.queue % topic.readQueues };
   const order = isCopyTopic(topic.name) ? 0 : hash(message.properties["__SHARDINGKEY"]);
-  return { ...message, queue: spread(topic, order || message.queue) };
+  const queue = order === 0 ? (message.queue % topic.writeQueues) % topic.readQueues : spread(topic, order);
+  return { ...message, queue };
 }
 
 export function isMisplaced(state: StateModel, message: Message, note: MessageNote): boolean {
