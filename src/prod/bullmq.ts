@@ -14,6 +14,7 @@ import type {
   RemoteJobsOptions,
 } from "./clients/jobs/jobs-options.ts";
 import { Link } from "./clients/jobs/link.ts";
+import { raceSearch } from "./clients/jobs/race-search.ts";
 
 export type { BullMqModule, EmbeddedJobsOptions, Jobs, RemoteJobsOptions };
 
@@ -30,6 +31,7 @@ export async function openJobs<Module extends BullMqModule>(
 ): Promise<Jobs<Module>> {
   const isEmbedded = checkedPlace(options);
   const bullmq = checkedModule(options.bullmq);
+  const opened = raceSearch?.opening((options as EmbeddedJobsOptions).directory);
   // A client of a cluster does not load the server.
   const node = isEmbedded
     ? await (await import("./servers/log/embedded-jobs.ts")).startEmbeddedNode(options as EmbeddedJobsOptions)
@@ -51,6 +53,7 @@ export async function openJobs<Module extends BullMqModule>(
       );
     else await connection.read("queue", "", {}, () => undefined);
     await link.connectWorkers();
+    if (raceSearch !== undefined) await link.handOverTo(raceSearch);
     return {
       backend: backendFactoryOf(link) as Jobs<Module>["backend"],
       async setRecordsMax(recordsMax) {
@@ -68,6 +71,8 @@ export async function openJobs<Module extends BullMqModule>(
   } catch (error) {
     await close();
     throw error;
+  } finally {
+    opened?.();
   }
 }
 

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
 import { postgres, redis } from "quorumlog/simulate";
+import { projectRoot } from "../support/sources.ts";
 import { needsPostgres } from "./support/postgres.ts";
 import { inProject } from "./support/project.ts";
 import { namesOf, search } from "./support/races.ts";
@@ -35,6 +36,7 @@ function run(
       ...hosts,
     },
     env: { DATABASE_URL: "postgres://app@db/app", QUEUE: queue, ...env },
+    ...(queue === "quorumlog" && { mounts: [projectRoot] }),
     data: paths,
     async client(sim) {
       let first: unknown;
@@ -59,7 +61,7 @@ describe("findRaces and background work", () => {
   needsPostgres();
   inProject();
 
-  for (const queue of ["bullmq", "pg-boss", "graphile", "poller", "list", "promise"]) {
+  for (const queue of ["bullmq", "quorumlog", "pg-boss", "graphile", "poller", "list", "promise"]) {
     const work = queue === "promise" ? "after the response" : "job";
 
     it(`finds a request against work, and the double refund that the work hides: ${queue}`, async () => {
@@ -130,7 +132,7 @@ describe("findRaces and background work", () => {
     it(`accepts a request between two jobs of a chain: ${queue}`, async () =>
       expectClean(await run(queue, ["/parcels", "/recall/:id"])));
 
-  for (const queue of ["bullmq", "pg-boss"])
+  for (const queue of ["bullmq", "quorumlog", "pg-boss"])
     it(`searches a delayed job, and names one that is delayed for too long: ${queue}`, async () => {
       const summary = await run(queue, ["/offers", "/cancel/:id"]);
       expect(allNames(summary), summary.report).to.include("POST /offers (later job): orders");
@@ -165,6 +167,45 @@ describe("findRaces and background work", () => {
   });
 });
 
+describe("findRaces and the nodes of quorumlog/bullmq", () => {
+  needsPostgres();
+  inProject();
+  const using = (options: object) => ({ JOBS: JSON.stringify(options) });
+
+  it("searches a delayed job, and a crash before an add, with a node as a host", async () => {
+    const args = "serve log --program=jobs --allow-insecure --data=/data --self-id=n0 --peers=n0-n0:40911";
+    const n0 = { entry: `${projectRoot}/dist/cli/quorumlog.js`, args: args.split(" ") };
+    const env = { ...using({ peers: "n0:40911" }), FIXED: "1" };
+    const summary = await run("quorumlog", ["/offers", "/cancel/:id"], { hosts: { n0 }, env, crashes: true });
+    expect(namesOf(summary), summary.report).to.have.members([
+      "crash POST /offers: orders after a crash",
+      "crash POST /cancel/:id: totals after a crash",
+    ]);
+    expect([summary.work, summary.unrestored]).to.deep.equal([["POST /offers (later job)"], []]);
+  });
+
+  it("shares jobs between the processes of one cluster only", async () => {
+    const { app, worker0 } = roles(1);
+    const apart = await run("quorumlog", ["/usage"], { hosts: { app, worker0 } });
+    expect([apart.work, apart.unsearched]).to.deep.equal([[], ["the jobs of the queue work"]]);
+    const embedded = { directory: "/data/jobs", listen: "app:40911", settings: { allowInsecure: true } };
+    const hosts = {
+      app: { entry, env: { ROLE: "app", ...using(embedded) } },
+      worker0: { entry, env: { ROLE: "worker", ...using({ peers: "app:40911" }) } },
+    };
+    expect((await run("quorumlog", ["/usage"], { hosts })).work).to.deep.equal(["POST /usage (job)"]);
+  });
+
+  it("names a slow schedule, and finds a job among those of a frequent one", async () => {
+    const { unsearched } = await run("quorumlog", ["/cancel/0"], {
+      env: { SCHEDULE: '{"pattern":"0 3 * * *"}' },
+    });
+    expect(unsearched).to.include("the schedule nightly");
+    const { work } = await run("quorumlog", ["/usage"], { env: { SCHEDULE: '{"every":3000}' } });
+    expect(work).to.deep.equal(["POST /usage (job)"]);
+  });
+});
+
 describe("findRaces with crashes", () => {
   needsPostgres();
   inProject();
@@ -183,7 +224,7 @@ describe("findRaces with crashes", () => {
     expectClean(await run("promise", ["/checkout/c1"], { ...crashes, ...fixed }));
   });
 
-  for (const queue of ["bullmq", "pg-boss", "graphile", "poller"])
+  for (const queue of ["bullmq", "quorumlog", "pg-boss", "graphile", "poller"])
     it(`reports a job that is not idempotent: ${queue}`, async () => {
       const { findings, report } = await run(queue, ["/usage"], crashes);
       expect(namesOf({ findings }), report).to.deep.equal(["crash POST /usage (job): totals after a crash"]);

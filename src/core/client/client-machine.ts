@@ -144,6 +144,10 @@ export class ClientMachine {
     return this.router.peers;
   }
 
+  get cluster(): string {
+    return this.router.cluster;
+  }
+
   /** See `NodeLink.receivingAt`. */
   get receivingAt(): Micros {
     return Math.max(...this.router.links.map((link) => link.receivingAt));

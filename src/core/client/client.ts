@@ -294,6 +294,11 @@ export class Client {
     return this.machine.peers;
   }
 
+  /** The id of the cluster; empty while unknown. */
+  get cluster(): string {
+    return this.machine.cluster;
+  }
+
   /** When a part of a slow frame last arrived, at this client or at a node. */
   get receivingAt(): Micros {
     return this.machine.receivingAt;

@@ -81,6 +81,7 @@ export interface Plan {
 
 export interface RacePlan {
   readonly ignore: readonly string[];
+  readonly accept: readonly string[];
   /** The name of the one finding to look for. */
   readonly only: string | undefined;
   /** The real time after which no further pair starts. */

@@ -33,7 +33,7 @@ export class RaceError extends Error {
 /**
  * Runs a sequential script against a service, then runs pairs of its requests concurrently, and reports each
  * outcome that no serial order gives. See docs/simulate/races.md.
- * @throws RaceError for a race, or if pairs were not judged or not reached. SimulationError if the service or the script fails by
+ * @throws RaceError for a race, if pairs were not judged or not reached, or for state that cannot be restored. SimulationError if the service or the script fails by
  * itself. TypeError for an invalid option.
  */
 export async function findRaces<Data = undefined, Prepared = unknown>(

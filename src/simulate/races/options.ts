@@ -25,7 +25,8 @@ export interface FindRacesOptions<Data = undefined, Prepared = unknown>
   readonly ignore?: readonly string[];
   /**
    * The names of known findings, which are listed but fail no test. `unjudged pairs` and `unreached pairs` accept a
-   * search that could not judge some pairs, or that ran out of time.
+   * search that could not judge some pairs, or that ran out of time. `state in quorumlog` and `state in files` let it search
+   * a service although it cannot restore such state.
    */
   readonly accept?: readonly string[];
   /** Also kills the service after each write and call, restarts it, and repeats the request or the job. Default: false. */
@@ -40,7 +41,7 @@ export interface FindRacesOptions<Data = undefined, Prepared = unknown>
 export interface RaceSummary extends RaceResult {
   /** The findings that `accept` names. They are not among `findings`. */
   readonly accepted: RaceResult["findings"];
-  /** Why the search fails the test although it has found no race: `unjudged pairs` or `unreached pairs`, unless accepted. */
+  /** Why the search fails the test although it has found no race: `unjudged pairs`, `unreached pairs` or a name of `unrestored`, unless accepted. */
   readonly incomplete: readonly string[];
   /** The path of the HTML report, if one was written. */
   readonly page?: string;
@@ -67,13 +68,13 @@ export async function parseRaceOptions(value: unknown, file: string): Promise<Ra
     budgetSeconds === undefined ? undefined : secondsOf("budgetSeconds", budgetSeconds, daySeconds) / 1_000;
   const races = {
     ignore: listOf("ignore", ignore, checkedString),
+    accept: listOf("accept", accept, checkedString),
     only: only === undefined ? undefined : checkedString("only", only),
     crashes: flagOf("crashes", crashes),
     budgetMs: requestedBudgetMs() ?? ownBudgetMs,
   };
-  const accepted = listOf("accept", accept, checkedString);
   // The search begins at the end of the setup, so there always is one.
   const given = { ...shared, setup: shared["setup"] ?? (() => undefined), seed: shared["seed"] ?? 1 };
   const config = await parseOptions({ ...given, seconds: 0, shrink: false, regressions: false }, file);
-  return { ...config, plan: { ...config.plan, races }, accept: accepted };
+  return { ...config, plan: { ...config.plan, races }, accept: races.accept };
 }

@@ -31,14 +31,8 @@ export function isNote({ kind }: RaceFinding): boolean {
 }
 
 /** Why the search fails a test. Undefined if it passes. */
-export function failureOf({
-  findings,
-  trials,
-  requests,
-  pairs,
-  error,
-  incomplete,
-}: RaceSummary): string | undefined {
+export function failureOf(summary: RaceSummary): string | undefined {
+  const { findings, trials, requests, pairs, error, incomplete } = summary;
   const crashes = findings.filter(({ kind }) => kind === "crash").length;
   const races = findings.filter((finding) => !isNote(finding)).length - crashes;
   const found = [
@@ -48,6 +42,8 @@ export function failureOf({
   if (found.length > 0)
     return `Found ${found.join(" and ")}${error === undefined ? "" : ", before an error stopped the search"}.`;
   if (error !== undefined) return "The search has stopped before it was complete.";
+  if (hasUnacceptedState(summary))
+    return "The search cannot judge this service: it has state that cannot be restored.";
   if (trials > 0 && pairs.tried > 0)
     return incomplete.length === 0
       ? undefined
@@ -57,6 +53,10 @@ export function failureOf({
   if (pairs.remaining > 0) return "Nothing was tested: the search stopped before it had judged a pair.";
   if (pairs.notJudged.length > 0) return "Nothing was tested: no pair of requests could be judged.";
   return "Nothing was tested: no request has two steps between which another request could change its data. Check that the script writes, and that its requests succeed. SQLite statements with no wait between them cannot be interleaved.";
+}
+
+function hasUnacceptedState({ incomplete, unrestored }: RaceSummary): boolean {
+  return unrestored.some((name) => incomplete.includes(name));
 }
 
 function quoted(names: readonly string[]): string {
@@ -103,7 +103,9 @@ export function racesText(
       ...(findings.every(isNote)
         ? []
         : [`To tolerate a finding, pass its name to \`${origin.acceptOption}\`.`]),
-      ...(summary.incomplete.length === 0 || summary.pairs.tried === 0 || summary.error !== undefined
+      ...(summary.incomplete.length === 0 ||
+      (summary.pairs.tried === 0 && !hasUnacceptedState(summary)) ||
+      summary.error !== undefined
         ? []
         : [
             `To tolerate an incomplete search, pass ${quoted(summary.incomplete)} to \`${origin.acceptOption}\`.`,

@@ -49,16 +49,20 @@ export async function searchRaces(options: unknown, origin: RaceOrigin): Promise
   const result = await resultOf(config, origin, stack);
   const only = config.plan.races?.only;
   const isAccepted = (finding: RaceFinding): boolean => hasName(finding, config.accept);
-  const isComplete = result.pairs.remaining === 0 && result.error === undefined && only === undefined;
+  const isRefused = result.unrestored.some((name) => !config.accept.includes(name));
+  const isComplete =
+    !isRefused && result.pairs.remaining === 0 && result.error === undefined && only === undefined;
   const unused = config.accept.filter(
     (name) =>
       isComplete &&
       !Object.values<string>(tolerances).includes(name) &&
+      !result.unrestored.includes(name) &&
       !result.findings.some((finding) => hasName(finding, [name])),
   );
   const incomplete = [
     ...(result.pairs.notJudged.length > 0 ? [tolerances.unjudged] : []),
     ...(result.pairs.remaining > 0 && only === undefined ? [tolerances.unreached] : []),
+    ...result.unrestored,
   ].filter((name) => !config.accept.includes(name));
   const isReplayOpen = only !== undefined && result.pairs.remaining > 0 && result.findings.length === 0;
   let summary: RaceSummary = {

@@ -7,6 +7,7 @@ import { checkedTimeoutMs } from "../common/client-input.ts";
 import { defaultTimeoutMs, type LogClientOptions } from "../common/client-options.ts";
 import { type ClientHost, type ConnectedClient, connectClient } from "../log/connect-client.ts";
 import { type BullMqParts, failureError } from "./errors.ts";
+import type { JobCalls, RaceSearch } from "./race-search.ts";
 
 /** A worker or a listener, which `getWorkers` and `getQueueEvents` list. */
 export interface Attendee {
@@ -17,7 +18,7 @@ export interface Attendee {
 
 /** One client of the program, with what is needed to explain its timeouts. */
 export interface Lane extends ConnectedClient {
-  readonly jobs: JobsClient;
+  jobs: JobCalls;
   readonly isPatient: boolean;
 }
 
@@ -66,6 +67,17 @@ export class Link {
   connectWorkers(): Promise<unknown> {
     this.workers.turns.enter();
     return new Promise((resolve) => this.workers.client.readIndex({ timeout: this.timeout }, resolve));
+  }
+
+  /** Closes the connections to the nodes, and lets the search serve all further calls. */
+  async handOverTo(search: RaceSearch): Promise<void> {
+    const { jobs, client, turns } = this.producers;
+    turns.enter();
+    // A client that has connected during an election learns the cluster's id only with its first write.
+    await new Promise((resolve) => jobs.write({ name: "wake", queue: "", argument: {} }, resolve));
+    const { cluster } = client;
+    await this.close();
+    for (const lane of [this.producers, this.workers]) lane.jobs = search.connect(cluster);
   }
 
   /** Lists an attendee until it leaves, or its process has been silent for a while. */

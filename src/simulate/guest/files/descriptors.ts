@@ -1,6 +1,7 @@
 import { allZero } from "../../../sim/world/sim-file.ts";
 import { constants } from "../constants.ts";
 import type { Guest } from "../guest.ts";
+import type { FileUse } from "../net/interceptor.ts";
 import { fail } from "./errors.ts";
 import { type Device, type Inode, type RegularFile, sizeOf, type Volume } from "./volume.ts";
 
@@ -47,6 +48,7 @@ export class Descriptor {
     if (inode.kind === "device")
       return parts.reduce((sum, part) => sum + this.readDevice(inode.device, part), 0);
     if (inode.kind !== "file") fail("EISDIR");
+    noteUse(this.guest, this.path, "read");
     const start = position ?? this.position;
     let at = start;
     for (const part of parts) {
@@ -71,6 +73,7 @@ export class Descriptor {
       for (const part of parts) guest.print(inode.device, part);
     if (inode.kind !== "file" || length === 0) return length;
 
+    noteUse(guest, this.path, (this.flags & O_APPEND) !== 0 ? "append" : "write");
     this.volume.copyUp(inode);
     const file = inode.node;
     // On Linux, O_APPEND overrides an explicit position.
@@ -101,6 +104,7 @@ export class Descriptor {
 
   truncate(length: number): void {
     if (this.inode.kind !== "file" || !this.isWritable) fail("EINVAL");
+    noteUse(this.guest, this.path, "write");
     resize(this.guest, this.volume, this.inode, length);
   }
 
@@ -127,6 +131,10 @@ export class Descriptor {
     }
     return into.length;
   }
+}
+
+export function noteUse({ host }: Guest, path: string, use: FileUse): void {
+  host.interceptor?.fileUsed(host.name, path, use);
 }
 
 export function resize(guest: Guest, volume: Volume, file: RegularFile, length: number): void {

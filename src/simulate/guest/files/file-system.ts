@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import { constants } from "../constants.ts";
 import type { Guest } from "../guest.ts";
-import { Descriptor, DescriptorTable, resize } from "./descriptors.ts";
+import { Descriptor, DescriptorTable, noteUse, resize } from "./descriptors.ts";
 import { attempt, Errno, fail } from "./errors.ts";
 import { isWithin } from "./mounts.ts";
 import { isEntry, type Location, locate } from "./paths.ts";
@@ -42,23 +42,25 @@ export class FileSystem {
     return target === undefined ? undefined : this.volume.newFile({ kind: "symlink", target }, 0o700);
   }
 
-  /** Resolves a path that must exist. */
-  lookUp(path: string, follows = true): Location & { readonly inode: Inode } {
+  /** Resolves a path that must exist. @param isAsked whether the program asks for it, and not the simulator. */
+  lookUp(path: string, follows = true, isAsked = true): Location & { readonly inode: Inode } {
     const location = locate(this, this.guest.cwd, path, follows || path.endsWith("/"));
+    if (isAsked && location.inode?.kind !== "directory") noteUse(this.guest, location.path, "find");
     const inode = location.inode ?? fail("ENOENT");
     if (location.wantsDirectory && inode.kind !== "directory") fail("ENOTDIR");
     return { ...location, inode };
   }
 
   find(path: string, follows = true): Inode | undefined {
-    const found = attempt(() => this.lookUp(path, follows));
+    const found = attempt(() => this.lookUp(path, follows, false));
     return found instanceof Errno ? undefined : found.inode;
   }
 
   /** In sorted order. */
   list(path: string): [name: string, inode: Inode][] {
-    const { inode } = this.lookUp(path);
+    const { inode, path: realPath } = this.lookUp(path);
     if (inode.kind !== "directory") fail("ENOTDIR");
+    noteUse(this.guest, realPath, "read");
     const names =
       inode === this.descriptorDirectory
         ? this.descriptors.numbers().map(String).sort()
@@ -127,6 +129,7 @@ export class FileSystem {
     if (inode.kind === "directory") fail("EISDIR");
     if (location.wantsDirectory) fail("ENOTDIR");
     this.completed(this.guest.host.disk.tree.remove(location.path));
+    noteUse(this.guest, location.path, "delete");
     this.removed(inode);
     this.modified(location, "delete");
   }
@@ -149,6 +152,8 @@ export class FileSystem {
       const change = tree.rename(from.path, to.path);
       change.addsFirst = true;
       this.completed(change);
+      noteUse(this.guest, from.path, "delete");
+      noteUse(this.guest, to.path, to.inode === undefined ? "create" : "write");
     }
     inode.ctimeMs = this.guest.wallMs();
     this.modified(from, "delete");
@@ -230,7 +235,10 @@ export class FileSystem {
     } else if ((flags & O_DIRECTORY) !== 0) fail("ENOTDIR");
     else if (inode.kind === "symlink") fail("ELOOP");
     else if (inode.kind === "socket") fail("ENXIO");
-    else if (inode.kind === "file" && (flags & O_TRUNC) !== 0) resize(this.guest, this.volume, inode, 0);
+    else if (inode.kind === "file" && (flags & O_TRUNC) !== 0) {
+      noteUse(this.guest, location.path, "write");
+      resize(this.guest, this.volume, inode, 0);
+    }
     return new Descriptor(this.guest, this.volume, { inode, path: location.path, flags });
   }
 
@@ -248,6 +256,7 @@ export class FileSystem {
 
   private create(location: Location, inode: NonDirectory): void {
     this.completed(this.guest.host.disk.tree.create(location.path, inode.node));
+    noteUse(this.guest, location.path, "create");
     this.modified(location, "create");
   }
 

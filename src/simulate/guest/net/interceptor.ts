@@ -27,6 +27,9 @@ export interface StartedTimer {
   isPending(): boolean;
 }
 
+/** `find` asks whether a file exists, or for its attributes. `read` includes listing a directory. */
+export type FileUse = "find" | "read" | "create" | "append" | "write" | "delete";
+
 /** A method that returns true must call `release` later, between two turns. It is not called again until then. */
 export interface Interceptor {
   /**
@@ -47,4 +50,6 @@ export interface Interceptor {
   holdsCommit(connection: string, release: () => void): boolean;
   /** Called by the code that starts the timer. */
   timerStarted(timer: StartedTimer): void;
+  /** @param path is absolute. */
+  fileUsed(host: string, path: string, use: FileUse): void;
 }

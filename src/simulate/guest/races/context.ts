@@ -8,6 +8,7 @@ import type { Secrets } from "./secrets.ts";
 import type { Service } from "./service.ts";
 import type { StepLog } from "./step-log.ts";
 import type { Timers } from "./timers.ts";
+import type { Unrestored } from "./unrestored.ts";
 
 /** What the parts of a search share. */
 export interface Context {
@@ -21,6 +22,7 @@ export interface Context {
   readonly secrets: Secrets;
   readonly budget: Budget;
   readonly timers: Timers;
+  readonly unrestored: Unrestored;
   /** How processes of the service have exited during the present run of a pair. */
   readonly exits: string[];
 }

@@ -139,7 +139,8 @@ export class CrashExamination {
     const { run, log, service, background } = this.context;
     log.attribute(undefined);
     if (downtime > 0) service.kill();
-    yield* sleep(run, downtime + 20 * millisecond);
+    const wait = sleep(run, downtime + 20 * millisecond);
+    yield* downtime > 0 ? service.withoutNodes(wait) : wait;
     background.letRun();
     yield* service.start();
   }

@@ -8,6 +8,7 @@ import type { RunState } from "../run/run-state.ts";
 import type { Supervisor } from "../run/supervisor.ts";
 import type { Postponement } from "./postponement.ts";
 import type { Queues } from "./queues.ts";
+import { JobsStore } from "./stores/jobs.ts";
 import { type Ask, PostgresStore } from "./stores/postgres.ts";
 import { RedisStore } from "./stores/redis.ts";
 import { SqliteStore } from "./stores/sqlite.ts";
@@ -42,6 +43,7 @@ const restoreAttemptsMax = 10;
 
 export class Data {
   readonly stores: Store[] = [];
+  readonly jobs: JobsStore;
   private readonly run: RunState;
   private readonly sqliteStores = new Map<string, SqliteStore>();
   private supervisors: ReadonlyMap<string, Supervisor> = new Map();
@@ -50,6 +52,12 @@ export class Data {
 
   constructor(run: RunState) {
     this.run = run;
+    this.jobs = new JobsStore(run);
+  }
+
+  /** Includes the journals of a database. */
+  isSqliteFile(host: string, path: string): boolean {
+    return this.sqliteStores.has(`${host}:${path.replace(/-(wal|shm|journal)$/, "")}`);
   }
 
   sqliteConnected(guest: Guest, connection: Connection): void {
@@ -91,6 +99,7 @@ export class Data {
       for (const other of yield* PostgresStore.databasesOf(askOf(name, name)))
         stores.push(new PostgresStore(name, `${other}:`, askOf(name, `${name}:${other}`)));
     }
+    stores.push(this.jobs);
     yield* this.watch();
   }
 

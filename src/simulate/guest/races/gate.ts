@@ -5,9 +5,10 @@ import { decodeRecord } from "../tls/handshake.ts";
 import type { Background } from "./background.ts";
 import type { StepLog } from "./step-log.ts";
 import type { Call } from "./steps.ts";
+import type { Unrestored } from "./unrestored.ts";
 
 export interface Rules
-  extends Partial<Omit<Interceptor, "holdsStatement" | "waitsBehindHeld" | "timerStarted">> {
+  extends Partial<Omit<Interceptor, "holdsStatement" | "waitsBehindHeld" | "timerStarted" | "fileUsed">> {
   /** The service is about to execute a statement, or to send an HTTP request. */
   holdsCall?(call: Call, release: () => void): boolean;
 }
@@ -22,10 +23,14 @@ export class Gate implements Interceptor {
   /** The ends whose request has been released, and is about to be offered again. */
   private readonly released = new Set<StreamEnd>();
   readonly timerStarted: Interceptor["timerStarted"];
+  private readonly unrestored: Unrestored;
 
-  constructor(timerStarted: Interceptor["timerStarted"]) {
+  constructor(timerStarted: Interceptor["timerStarted"], unrestored: Unrestored) {
     this.timerStarted = timerStarted;
+    this.unrestored = unrestored;
   }
+
+  readonly fileUsed: Interceptor["fileUsed"] = (...use) => this.unrestored.noteFile(...use);
 
   readonly holdsRead: Interceptor["holdsRead"] = (end, bytes, release) => {
     if (end.peer === clientName && requestOf(bytes) !== undefined) this.search?.log.workers.requests.add(end);
@@ -44,6 +49,7 @@ export class Gate implements Interceptor {
     if (this.rules.holdsWrite?.(end, bytes, release)) return true;
     if (end.host === clientName || end.dialledPort === undefined || this.released.delete(end)) return false;
     const text = requestOf(bytes);
+    if (text === undefined) this.unrestored.noteTraffic(end);
     const call = { host: end.host, to: end.peer, connection: undefined, text: text ?? "", values: [] };
     return (
       text !== undefined &&

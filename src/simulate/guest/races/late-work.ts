@@ -1,5 +1,5 @@
 /** Finds the work for which the script did not wait: that of workers which poll seldom, and delayed jobs. */
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { allStepsOf, quietAfter, recordingQuiet } from "./aftermath.ts";
 import type { Context } from "./context.ts";
 import { changedRows, type State } from "./data.ts";
@@ -10,6 +10,7 @@ import type { Recorded } from "./recorder.ts";
 import { type Step, touched } from "./steps.ts";
 import type { Task } from "./task.ts";
 import { timeLike, timeOf, wallMs } from "./times.ts";
+import { stateNames } from "./unrestored.ts";
 import { promptPeriodMax } from "./workers.ts";
 
 /** Something that a request has stored for a worker. */
@@ -21,6 +22,7 @@ interface Delay {
 }
 
 const delayMsMax = 3_600_000;
+const longDelay: Micros = 60 * second;
 const alikeMax = 2;
 
 /** Sets `work.slow` of the requests that have any. @returns how many of them the budget has left. */
@@ -80,13 +82,16 @@ export function withDelays(
  * @returns how many of them the budget has left.
  */
 export function* findDelayedWork(context: Context, recording: readonly Recorded[], gaps: Gaps): Task<number> {
-  const { run, log, data, service, background, budget } = context;
+  const { run, log, data, service, background, budget, unrestored } = context;
   const due = withDelays(context, recording);
   for (const [done, { recorded, dueAt }] of due.entries()) {
     if (budget.isOver) return due.length - done;
     log.attribute(undefined);
     yield* service.start();
-    yield* background.skip((dueAt - wallMs(run.now)) * millisecond + second);
+    const delay = (dueAt - wallMs(run.now)) * millisecond + second;
+    const wait = background.skip(delay);
+    const needsNodes = delay < longDelay || unrestored.found.has(stateNames.quorumlog);
+    yield* needsNodes ? wait : service.withoutNodes(wait);
     const base = data.postponed(
       recorded.settled,
       postponementOf(context, recording.slice(0, recorded.index)),

@@ -12,6 +12,9 @@ export interface Job {
   readonly dueAt: number;
 }
 
+/** The `to` of the calls of `quorumlog/bullmq`, and the start of the names of its tables. No host has such a name. */
+export const jobsTarget = "quorumlog/bullmq";
+
 const sqlSchema = /^([^:]+:)?(pgboss|graphile_worker)\./;
 const pgBossStates: Readonly<Record<string, Job["state"]>> = {
   created: "waiting",
@@ -39,7 +42,7 @@ export class Queues {
   }
 
   readonly isBookkeeping = (table: string): boolean =>
-    sqlSchema.test(table) || this.prefixOf(table) !== undefined;
+    sqlSchema.test(table) || table.startsWith(jobsTarget) || this.prefixOf(table) !== undefined;
 
   /**
    * The jobs that these changes have added or changed.
@@ -70,6 +73,7 @@ export class Queues {
   }
 
   private jobOf({ table, cells }: Row): Job | undefined {
+    if (table.startsWith(jobsTarget)) return cells["job"] as Job | undefined;
     const prefix = this.prefixOf(table);
     if (prefix !== undefined) return bullJob(prefix.split(":").at(-2) ?? "", cells);
     if (!sqlSchema.test(table)) return undefined;

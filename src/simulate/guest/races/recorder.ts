@@ -124,7 +124,7 @@ export class Recorder {
 
   private *recordNext(earlier: readonly Recorded[], hasFailed: () => boolean): Task<Recorded | undefined> {
     const index = earlier.length;
-    const { run, data, log, secrets, background, timers } = this.context;
+    const { run, data, log, secrets, background, timers, unrestored } = this.context;
     const { end, release, heldAt } = this.waiting.shift() as Recorder["waiting"][number];
     background.hold();
     const base = yield* data.capture();
@@ -156,6 +156,7 @@ export class Recorder {
     const aftermath = yield* recordAftermath(this.context, base, writtenAt > sentAt ? writtenAt : run.now);
     const { steps } = aftermath;
     timers.noteRequest(route, sentAt, pauseMax);
+    unrestored.review();
     secrets.learn(response);
     const body = response.body.toString();
     this.generatedIds.learn(`${path} ${request.body.toString()}`, body);

@@ -43,13 +43,14 @@ export class Recordings {
 
   /** @param hasSucceeded called as soon as the script has. */
   *recordFirst(hasSucceeded: () => void): Task<ScriptFailure | undefined> {
-    const { run, data, log, timers } = this.context;
+    const { run, data, log, timers, unrestored } = this.context;
     const [beforeIdle, idleFrom] = [yield* data.capture(), run.now];
     let early = beforeIdle;
     yield* log.watchIdle(function* () {
       early = yield* data.capture();
     });
     timers.noteIdle((run.now - idleFrom) / 2);
+    unrestored.noteIdle();
     this.origin = yield* data.capture();
     this.schedules = yield* schedulesIn(data.stores);
     log.queues.scheduled = new Set(this.schedules.flatMap(({ queue }) => queue ?? []));

@@ -86,6 +86,8 @@ export interface RaceResult {
   readonly uncompared: readonly string[];
   /** What the search could not cover, such as `the jobs of the queue mail`. `warnings` gives the reasons. */
   readonly unsearched: readonly string[];
+  /** The state that it can neither restore nor compare, by its names for `accept`: `state in quorumlog`, `state in files`. */
+  readonly unrestored: readonly string[];
   /** What it could not cover and why, and options that have had no effect. */
   readonly warnings: readonly string[];
   /** Why the search could not go on. This fails the test, whatever it has found. */

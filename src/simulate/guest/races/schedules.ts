@@ -18,6 +18,8 @@ export function* schedulesIn(stores: readonly Store[]): Task<Schedule[]> {
   return rows.flatMap(({ cells }): Schedule | [] => {
     if ("cron" in cells)
       return { name: `${cells["name"]}`, queue: `${cells["name"]}`, isFrequent: isFrequent(cells["cron"]) };
+    if ("scheduler" in cells)
+      return { name: `${cells["scheduler"]}`, isFrequent: isFrequent(cells["period"]) };
     // Graphile Worker keeps the periods in memory.
     if ("identifier" in cells) return { name: `${cells["identifier"]}`, isFrequent: false };
     if (!(`${cells["key"]}`.endsWith(":repeat") && "score" in cells)) return [];

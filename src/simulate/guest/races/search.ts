@@ -21,6 +21,7 @@ import type { RaceResult } from "./results.ts";
 import { Runner } from "./runner.ts";
 import { isSuccess } from "./service.ts";
 import type { Task } from "./task.ts";
+import { stateNames } from "./unrestored.ts";
 
 /** A pair. With `isRest`, the less likely points of a pair that is counted. */
 type OpenPair = PairPlan & { readonly isRest?: boolean };
@@ -98,6 +99,7 @@ export class Search {
       masked: [...ledger.masked].filter((name) => !name.startsWith("a later ")).sort(),
       uncompared: [...this.exclusions.automatic].sort(),
       unsearched: ledger.gaps.subjects,
+      unrestored: [...this.context.unrestored.found.keys()],
       warnings: [
         ...ledger.gaps.warnings,
         ...this.warnings,
@@ -113,6 +115,7 @@ export class Search {
     const failure = yield* recordings.recordFirst(isSearching);
     if (failure !== undefined) return failure;
     const recording = recordings.script;
+    if (!this.noteUnrestored()) return undefined;
     const unknown = routesIn(this.plan.only ?? "").find(
       (name) => !recording.some(({ route }) => route === name),
     );
@@ -129,9 +132,7 @@ export class Search {
     this.skipped = (recording.length * (recording.length + 1)) / 2 - plain.length;
     this.noteUnrecorded();
     noteUnreachableWork(context, recording, ledger.gaps);
-    const isCrashing = this.plan.crashes && !this.isInMemory;
-    if (this.plan.crashes && !isCrashing)
-      ledger.gaps.add("crashes", "The service keeps its SQLite database in memory. Give it a file.");
+    const isCrashing = this.plan.crashes && this.canCrash();
 
     // Delayed jobs and crashes come last, but a budget must not go to the other pairs alone.
     this.delaysLeft = withDelays(context, recording).length;
@@ -147,6 +148,7 @@ export class Search {
     }
     if (isCrashing) yield* this.complete(planner().crashes(), true);
     yield* this.complete(this.postponed.splice(0), true);
+    this.noteUnrestored();
     if (this.plan.only !== undefined) return undefined;
     this.noteUnreached();
     if (this.isOver) return undefined;
@@ -169,6 +171,24 @@ export class Search {
       for (const [plan, reason] of this.isOver ? [] : reasons)
         if (this.open.has(plan)) this.giveUp(plan, reason);
     }
+  }
+
+  /** @returns whether `accept` allows the search to go on. Its findings could be false otherwise. */
+  private noteUnrestored(): boolean {
+    const { unrestored } = this.context;
+    unrestored.review();
+    unrestored.addGapsTo(this.ledger.gaps);
+    return unrestored.found.keys().every((name) => this.plan.accept.includes(name));
+  }
+
+  private canCrash(): boolean {
+    const { gaps } = this.ledger;
+    const usesQuorumlog = this.context.unrestored.found.has(stateNames.quorumlog);
+    if (this.isInMemory)
+      gaps.add("crashes", "The service keeps its SQLite database in memory. Give it a file.");
+    else if (usesQuorumlog)
+      gaps.add("crashes", "The search cannot see which jobs and locks quorumlog keeps after a crash.");
+    return !this.isInMemory && !usesQuorumlog;
   }
 
   private noteUnrecorded(): void {

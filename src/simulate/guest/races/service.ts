@@ -23,10 +23,12 @@ export interface Answer {
 
 /** A service may listen before it has connected to its databases. */
 const warmUp: Micros = 500 * millisecond;
+const electionWithin: Micros = 10 * second;
 export const responseWithin: Micros = 60 * second;
 
 export class Service {
   readonly hosts: readonly HostPlan[];
+  isStarting = false;
   private readonly run: RunState;
   private readonly supervisors: ReadonlyMap<string, Supervisor>;
   private readonly sender: Guest;
@@ -75,13 +77,25 @@ export class Service {
     const { run, down } = this;
     const hosts = [...down];
     down.clear();
+    this.isStarting = true;
     for (const host of hosts) {
       run.cluster.start(host as NodeId);
       const isReady = (): boolean => this.supervisors.get(host)?.isListening === true || down.has(host);
       if (run.listenedAt.has(host)) yield* until(run, startWithin, isReady);
     }
     if (hosts.length > 0) yield* sleep(run, warmUp);
+    this.isStarting = false;
     return hosts.length > 0;
+  }
+
+  /** Stops the nodes of quorumlog during a long wait, in which their heartbeats would take minutes to simulate. */
+  *withoutNodes(wait: Task): Task {
+    const { run } = this;
+    const nodes = run.plan.hosts.filter(isNode).map(({ name }) => name as NodeId);
+    for (const node of nodes) run.cluster.crash(node, "kill");
+    yield* wait;
+    for (const node of nodes) run.cluster.start(node);
+    if (nodes.length > 0) yield* sleep(run, electionWithin);
   }
 
   /** Each request has a connection of its own. */
@@ -121,7 +135,14 @@ export class Service {
 }
 
 export function serviceHostsOf({ plan }: RunState): HostPlan[] {
-  return plan.hosts.filter(({ database, standIn }) => database === undefined && standIn === undefined);
+  return plan.hosts.filter(
+    (host) => host.database === undefined && host.standIn === undefined && !isNode(host),
+  );
+}
+
+/** Whether it runs a server of quorumlog's command. Like a database, it is no target of a crash. */
+export function isNode({ entry }: HostPlan): boolean {
+  return /[\\/]dist[\\/]cli[\\/]quorumlog\.js$/.test(entry);
 }
 
 export function isSuccess(status: number): boolean {

@@ -10,6 +10,7 @@ import { Budget } from "./budget.ts";
 import type { Context } from "./context.ts";
 import { Data } from "./data.ts";
 import { Gate } from "./gate.ts";
+import { SearchedJobsClient } from "./jobs/client.ts";
 import { Search } from "./search.ts";
 import { Secrets } from "./secrets.ts";
 import { Service } from "./service.ts";
@@ -17,12 +18,13 @@ import { StepLog } from "./step-log.ts";
 import { StoreError } from "./stores/store.ts";
 import { resultOf, sleep, startTask, type Task } from "./task.ts";
 import { Timers } from "./timers.ts";
+import { Unrestored } from "./unrestored.ts";
 
 /** What a service does right after it has begun to listen is not background work. */
 const startUpMicros = 2_000_000;
 
 export class RaceSession {
-  readonly gate: Gate = new Gate((timer) => this.timers.add(timer));
+  readonly gate: Gate;
   readonly data: Data;
   hasStarted = false;
   private readonly run: RunState;
@@ -31,6 +33,7 @@ export class RaceSession {
   private readonly secrets = new Secrets();
   private readonly budget: Budget;
   private readonly timers: Timers;
+  private readonly unrestored: Unrestored;
   /** Set once the script has succeeded. */
   private searching: Context | undefined;
 
@@ -41,6 +44,18 @@ export class RaceSession {
     this.data = new Data(run);
     this.budget = new Budget(plan.budgetMs);
     this.timers = new Timers(run);
+    this.unrestored = new Unrestored(run, (host, path) => this.data.isSqliteFile(host, path));
+    this.gate = new Gate((timer) => this.timers.add(timer), this.unrestored);
+  }
+
+  /** Gives a new process what `quorumlog/bullmq` looks for. See src/prod/clients/jobs/race-search.ts. */
+  spawned(guest: Guest): void {
+    const value = {
+      opening: (directory: string | undefined) => this.unrestored.openingJobs(guest, directory),
+      connect: (cluster: string) =>
+        new SearchedJobsClient(this.run, guest, this.data.jobs.clusterOf(cluster)),
+    };
+    Object.defineProperty(guest.realm.global, Symbol.for("quorumlog.raceSearch"), { value });
   }
 
   /** Called after the setup, in place of the client. */
@@ -75,7 +90,7 @@ export class RaceSession {
   }
 
   private *search(machine: ClientMachine, supervisors: ReadonlyMap<string, Supervisor>): Task {
-    const { run, data, gate, secrets, budget, timers } = this;
+    const { run, data, gate, secrets, budget, timers, unrestored } = this;
     const service = new Service(run, supervisors, yield* resultOf<Guest>(machine.startIdle));
     const log = new StepLog(run, data.stores);
     const background = new Background(run, log);
@@ -90,6 +105,7 @@ export class RaceSession {
       secrets,
       budget,
       timers,
+      unrestored,
       exits: [],
     };
     let sentVersion = 0;
@@ -104,6 +120,8 @@ export class RaceSession {
       yield* sleep(run, startUpMicros);
       yield* data.open(supervisors, () => service.kill());
       gate.search = context;
+      unrestored.isStarting = () => service.isStarting;
+      unrestored.isWatching = true;
       run.timeline.onCall = (...call) => log.observe(...call);
       const failure = yield* search.run(() => {
         this.searching = context;

@@ -63,7 +63,9 @@ export function hasFailed({ event }: Step): boolean {
 /** Whether a write may have had an effect. Redis answers 0 to some that have. */
 export function hasChanged(step: Step): boolean {
   const mayWrite = step.writes.length > 0 || step.unknown === "writes";
-  return mayWrite && !hasFailed(step) && (step.kind === "redis" || !hasFoundNothing(step));
+  return (
+    mayWrite && !hasFailed(step) && (step.kind === "redis" || step.kind === "jobs" || !hasFoundNothing(step))
+  );
 }
 
 export function waitsForLock({ event }: Step): boolean {

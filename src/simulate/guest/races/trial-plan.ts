@@ -82,7 +82,7 @@ export class TrialPlan {
     // The script that completes one job may also take the next.
     const takesJob = (step: Step): boolean =>
       step.isPoll ||
-      (step.kind === "redis" &&
+      ((step.kind === "redis" || step.kind === "jobs") &&
         !this.isBusiness(step) &&
         steps.some((poll) => poll.isPoll && poll.connection === step.connection));
     const kept = steps.filter(

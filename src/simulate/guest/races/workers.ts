@@ -59,8 +59,11 @@ export class Workers {
       const [result = "null", ...others] = new Set(
         steps.filter((one) => !hasFoundNothing(one)).map(resultOf),
       );
-      const findsByItself = steps.some(hasFoundNothing) && !steps.every(hasFoundNothing);
-      const idleResult = steps.some(hasFoundNothing) ? "null" : others.length === 0 ? result : undefined;
+      // With a frequent schedule, a worker of quorumlog/bullmq finds a job in every poll.
+      const mayFindNothing =
+        steps.some(hasFoundNothing) || (step.kind === "jobs" && /^(take|work) /.test(shape));
+      const findsByItself = mayFindNothing && !steps.every(hasFoundNothing);
+      const idleResult = mayFindNothing ? "null" : others.length === 0 ? result : undefined;
       this.routines.set(shape, {
         step,
         hosts: new Set(steps.map(({ host }) => host)),

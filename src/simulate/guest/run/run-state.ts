@@ -161,6 +161,7 @@ export class RunState {
       if (host.name !== clientName) this.races?.data.sqliteConnected(guest, connection);
     });
     Object.defineProperty(guest.realm.global, sqliteKey, { value: sqlite });
+    this.races?.spawned(guest);
     const compiled = new Set<string>();
     guest.realm.onCompile = (source) => {
       // A loop that loads the same module again is still a hang.

@@ -13,6 +13,18 @@ export const queues = {
     if (handle) new Worker("work", ({ data }) => handle(data), { ...options, concurrency });
     return (job, delay) => queue.add("job", job, { delay });
   },
+  /** With JOBS, the options of `openJobs` as JSON. Its jobs are long enough to stay in the log. */
+  async quorumlog(handle) {
+    const bullmq = await import("bullmq");
+    const { openJobs } = await import("../../../../dist/prod/bullmq.js");
+    const jobs = await openJobs({ bullmq, ...JSON.parse(process.env.JOBS ?? '{"directory":"/data/jobs"}') });
+    bullmq.setDefaultBackendFactory(jobs.backend);
+    const queue = new bullmq.Queue("work");
+    if (process.env.SCHEDULE) await queue.upsertJobScheduler("nightly", JSON.parse(process.env.SCHEDULE));
+    if (handle)
+      new bullmq.Worker("work", ({ data }) => data.type && handle(data), { connection: {}, concurrency });
+    return (job, delay) => queue.add("job", { ...job, padding: "x".repeat(2_000) }, { delay });
+  },
   async "pg-boss"(handle) {
     const { PgBoss } = await import("pg-boss");
     const boss = await new PgBoss(connectionString).on("error", console.error).start();

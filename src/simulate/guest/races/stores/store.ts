@@ -43,7 +43,7 @@ export interface Footprint {
 export interface Store<Own extends Item = Item> {
   /** The `to` of its statements or calls in the timeline. */
   readonly target: string;
-  readonly kind: "postgres" | "sqlite" | "redis" | "stand-in";
+  readonly kind: "postgres" | "sqlite" | "redis" | "jobs" | "stand-in";
   /** Begins to track the tables that are not tracked yet. Their present rows count as unchanged. */
   watch(): Task;
   /** By table, a text that changes with its columns, as of the last `watch`. */
