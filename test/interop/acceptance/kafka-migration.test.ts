@@ -3,6 +3,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { apacheRelease, type RunningSystem, startSystem } from "#bench/metadata/systems";
 import { shortLivedJvm } from "#harness/java";
+import { word } from "#harness/servers/stream-cluster";
 import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { quorumlog } from "../../e2e/support/run.ts";
 import { freePortRange } from "../../support/free-ports.ts";
@@ -16,6 +17,7 @@ describe("acceptance: Kafka moves from Apache ZooKeeper to three metadata server
   after(() => Promise.all([apache?.stop(), ensemble?.dispose()]));
 
   async function migrate(): Promise<void> {
+    const [, zxid] = /^Zxid: (\S+)/m.exec(await word(apache.port, "srvr"));
     await apache.stop();
     const to = path.join(ensemble.root, "imported");
     const run = await quorumlog([
@@ -27,6 +29,8 @@ describe("acceptance: Kafka moves from Apache ZooKeeper to three metadata server
       to,
       "--servers",
       "1,2,3",
+      "--last-zxid",
+      zxid,
     ]);
     expect(run.code, run.stderr).to.equal(0);
     for (const [at, { data: dataDir }] of ensemble.servers.entries()) {

@@ -40,7 +40,8 @@ describe("acceptance: Apache's mqadmin on two broker groups @slow", function () 
       { transfer },
     );
     const manual = fs.readFileSync(path.join(projectRoot, "docs/reference/compatibility.md"), "utf8");
-    const unsupported = manual.split("### Apache's mqadmin")[1].match(/(?<=`)[a-z]\w+(?=`)/g);
+    const [section] = manual.split("### Apache's mqadmin")[1].split("\n## ");
+    const unsupported = section.match(/(?<=`)[a-z]\w+(?=`)/g);
     const lines = fs.readFileSync(path.join(folder, "commands.txt"), "utf8").match(/^\w.* => /gm);
     program.expectOutcomes({ passed: lines.length, skipped: unsupported });
   });
