@@ -31,7 +31,10 @@ function prepare(): void {
 describe("common backends in a simulation", () => {
   before(prepare);
 
-  for (const [name, { hosts, faults = { crashNode: "2s" }, failure, ...probe }] of Object.entries(stacks)) {
+  for (const [
+    name,
+    { hosts, faults = { crashNode: "2s" }, failure, accept = [], ...probe },
+  ] of Object.entries(stacks)) {
     const data = { expect: /^ok/, ...probe };
     const run = () =>
       simulate({
@@ -39,6 +42,7 @@ describe("common backends in a simulation", () => {
         hosts,
         faults,
         data,
+        accept,
         env: { DB: "db", CACHE: "cache", API: "api" },
         client: "./client.js",
         check: (answer) => void expect(answer).to.match(data.expect),

@@ -55,7 +55,7 @@ export const stacks = {
   Kysely: sql("kysely"),
   TypeORM: sql("typeorm"),
   Prisma: sql("prisma"),
-  "pg-boss": sql("boss"),
+  "pg-boss": { ...sql("boss"), accept: ["create_queue()"] },
   "node:sqlite": sqlite("node"),
   "better-sqlite3": sqlite("better"),
   "Knex on SQLite": sqlite("knex"),

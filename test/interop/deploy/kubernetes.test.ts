@@ -44,7 +44,7 @@ describe("interop: deploy/kubernetes on a real API server and scheduler @slow", 
       const items = [
         node("control-plane", [{ key: "node-role.kubernetes.io/control-plane", effect: "NoSchedule" }]),
         ...workers.map((name) => node(name)),
-        ...numbered("volume", 16).map(volume),
+        ...numbered("volume", 24).map(volume),
       ];
       fs.writeFileSync(
         processes.path("cluster.json"),
@@ -62,7 +62,7 @@ describe("interop: deploy/kubernetes on a real API server and scheduler @slow", 
 
       // A CronJob may have started a job meanwhile.
       const owners = (await list("statefulsets,jobs")).filter(({ metadata }) => !metadata.ownerReferences);
-      expect(owners).to.have.length(8);
+      expect(owners).to.have.length(9);
       const checkPlacement = async (): Promise<void> => {
         const pods = await list("pods");
         for (const {
