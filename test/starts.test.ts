@@ -94,10 +94,14 @@ describe("the start of a command", () => {
 
   it("quorumlog/simulate loads no model and no service of ours, in the test's process or in a run's", () => {
     // All of its modules count, since it loads many by a computed name.
-    const loaded = loadedBy([...sources.keys()].filter((name) => name.startsWith("src/simulate/")));
+    const modules = [...sources.keys()].filter((name) => name.startsWith("src/simulate/"));
+    const loaded = loadedBy(modules.filter((name) => !name.startsWith("src/simulate/guest/races/")));
     expect(loaded).to.include("src/sim/engine/simulation.ts");
     const ours = /^src\/(sim\/models\/|core\/(?!base\/|io\/|wire\/))/;
     expect(loaded.filter((name) => ours.test(name))).to.deep.equal([]);
+    // Only a search for races loads its folder, which applies the rules of BullMQ's jobs.
+    const ofSearch = loadedBy(modules).filter((name) => ours.test(name));
+    expect(ofSearch.filter((name) => !/^src\/core\/(jobs|commitlog)\//.test(name))).to.deep.equal([]);
   });
 
   it("lists the code of every role", () => {
