@@ -99,9 +99,9 @@ describe("e2e: docs/develop/bullmq.md", function () {
       for (const node of others) expect(await node.metric("quorumlog_missing_entries")).to.equal(0);
       await processes.run("quorumlog", "status", "--peers", first.address, "--safe-to-stop", "n0");
     });
-    expect(await processes.run("quorumlog", "status", "--json", "--peers", first.address)).to.contain(
-      "jobs: 300 waiting, 1 delayed",
-    );
+    // The first node still lists only itself, which is a warning.
+    const { stdout } = await processes.command(["quorumlog", "status", "--json", "--peers", first.address]);
+    expect(stdout).to.contain("jobs: 300 waiting, 1 delayed").and.contain("is configured as the only voter");
     expect((await others[0].metrics()).get('quorumlog_jobs{state="delayed"}')).to.equal(1);
     await first.kill();
 

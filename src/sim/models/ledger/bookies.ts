@@ -131,6 +131,8 @@ export interface BookieRoleOptions {
   readonly extraDirectories?: readonly string[];
   readonly observers?: readonly BookieObserver[];
   readonly clientFaults?: ClientFaults;
+  /** The clients' ack quorum is their write quorum, so they need a writable bookie for every position of an ensemble. */
+  readonly needsWholeEnsembles?: boolean;
 }
 
 interface MachineOptions extends Required<BookieRoleOptions> {
@@ -501,12 +503,15 @@ export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {})
     journal,
     observers: [],
     extraDirectories: [],
+    needsWholeEnsembles: false,
     ...options,
     clientFaults,
     startsReadOnly(node: string): boolean {
-      // A bookie may stay read-only for good, and a cluster without spares can do without only one.
+      // A bookie may stay read-only for good, and a cluster without spares can do without one at most.
       const machines = cluster.world.machines["bookie"] ?? [];
-      return (machines.length > 3 || node === machines[0]?.node) && readOnlyStarts.strikes();
+      const isDispensable =
+        machines.length > 3 || (node === machines[0]?.node && !options.needsWholeEnsembles);
+      return isDispensable && readOnlyStarts.strikes();
     },
     startsWithoutBatches: new ServiceFault(cluster.world, "bookieWithoutBatches"),
   };

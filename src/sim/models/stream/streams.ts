@@ -65,7 +65,9 @@ export class Streams implements SimService {
     cluster.metadataRules.push(...deletionRules(cluster, this.registry, models));
     this.roles = {
       metadata: cluster.metadataServers,
-      bookie: bookies(cluster),
+      bookie: bookies(cluster, {
+        needsWholeEnsembles: settings.config.writeQuorumSize === settings.config.ackQuorumSize,
+      }),
       proxy: proxies(this.run, (proxy) =>
         checksProgress ? this.run.ensembles.calmSince(proxy) : Number.POSITIVE_INFINITY,
       ),
