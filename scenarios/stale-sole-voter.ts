@@ -3,7 +3,7 @@ import type { Scenario } from "#sim/engine/scenario";
 import { noWorkload } from "#sim/engine/scenario";
 import { staleSoleVoter as createService } from "#sim/models/system/restore/stale-sole-voter";
 
-/** Only the operator stops machines: a member that nobody can reach cannot know that its group exists. */
+/** Only the operator stops machines: a member that no peer can reach cannot know that its group exists. */
 export const staleSoleVoter: Scenario = {
   name: "stale-sole-voter",
   summary: "a member that lists only itself loses its disk",

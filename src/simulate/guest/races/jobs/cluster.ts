@@ -66,7 +66,7 @@ export class JobsCluster {
     return typeof text === "string" ? text : this.textIn(text.slice);
   }
 
-  /** Events and the list of workers are left out. With the row `clocks`, locks and limits keep their remaining time. */
+  /** Events and the list of workers are omitted. With the row `clocks`, locks and limits keep their remaining time. */
   get records(): Records {
     const { leaseMs, elapsedMs } = this.store.facts;
     let queue = "";
