@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { GroupCounts } from "../../core/broker/consume/group-counts.ts";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
-import { looseJson } from "../../core/broker/protocol/loose-json.ts";
+import { looseJsonIn } from "../../core/broker/protocol/loose-json.ts";
 import {
   downText,
   missingGroupsIn,
@@ -54,7 +54,7 @@ const refusals: ReadonlyMap<number, string> = new Map([
   [responseCodes.unknownRequest, "unsupported"],
 ]);
 
-const jsonOf = <T>({ body }: RemotingCommand): T => looseJson<T>(new TextDecoder().decode(body));
+const jsonOf = <T>({ body }: RemotingCommand): T => looseJsonIn<T>(body);
 
 /** The requests of `quorumlog topic` to a name server and its brokers. Failures are `CommandFault`s or `LogError`s. */
 export class TopicClient {

@@ -1,6 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
-import { looseJson } from "../../core/broker/protocol/loose-json.ts";
+import { looseJsonIn } from "../../core/broker/protocol/loose-json.ts";
 import type { Fields } from "../../core/broker/protocol/remoting.ts";
 import { settingsOf } from "../../prod/clients/common/tls-options.ts";
 import { RemotingClient } from "../../prod/clients/queues/remoting-client.ts";
@@ -81,8 +81,6 @@ export function timeText(ms: number, withMs = true): string {
     .replace(".", ",");
 }
 
-export const jsonOf = <T>(body: Uint8Array): T => looseJson<T>(new TextDecoder().decode(body));
-
 /** A broker group that hosts a topic. */
 interface TopicGroup {
   readonly name: string;
@@ -135,7 +133,7 @@ export class Admin {
   }
 
   async query<T>(address: string, code: number, fields: Fields = {}): Promise<T> {
-    return jsonOf<T>((await this.request(address, code, fields)).body);
+    return looseJsonIn<T>((await this.request(address, code, fields)).body);
   }
 
   queryNameServer<T>(code: number, fields: Fields = {}): Promise<T> {

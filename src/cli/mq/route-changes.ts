@@ -2,12 +2,13 @@ import { LogError } from "../../core/base/errors.ts";
 import { type GroupTable, groupTableIn, missingPauses } from "../../core/broker/client/paused-groups.ts";
 import { groupsLosingKeys, leaderlessText, type TopicRoute } from "../../core/broker/client/topic-route.ts";
 import { permissions, requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { looseJsonIn } from "../../core/broker/protocol/loose-json.ts";
 import { toJson } from "../../core/broker/state/entries.ts";
 import { isGroupTopic } from "../../core/broker/state/origins.ts";
 import type { Cluster } from "../../prod/servers/broker/admin-responses.ts";
 import type { DashOption } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { type Admin, jsonOf, option } from "./admin-client.ts";
+import { type Admin, option } from "./admin-client.ts";
 
 /** The permission that each of some broker groups will have for a topic, by their names. */
 type Permissions = ReadonlyMap<string, number>;
@@ -87,7 +88,7 @@ export async function prepareTopicChange(
     const { code, body } = await admin.client.send(address, requests.getTopicConfig, { topic });
     if (code === responseCodes.noTopic) gaining.push(address);
     if (code === responseCodes.success)
-      changesWrites ||= ((jsonOf<{ perm: number }>(body).perm ^ perm) & permissions.write) !== 0;
+      changesWrites ||= ((looseJsonIn<{ perm: number }>(body).perm ^ perm) & permissions.write) !== 0;
   }
   if (gaining.length === 0 && (isForced || !changesWrites)) return;
   if (!isForced && !isGroupTopic(topic)) {

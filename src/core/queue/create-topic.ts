@@ -3,7 +3,7 @@ import { type Micros, second } from "../base/units.ts";
 import { type GroupTable, groupTableIn, missingPauses } from "../broker/client/paused-groups.ts";
 import type { RegisteredGroup, TopicRoute } from "../broker/client/topic-route.ts";
 import { fixedTopicFields, permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
-import { looseJson } from "../broker/protocol/loose-json.ts";
+import { looseJsonIn } from "../broker/protocol/loose-json.ts";
 import { toJson } from "../broker/state/entries.ts";
 import { ClusterCalls, leaderOf } from "./cluster-calls.ts";
 import { QueueFault } from "./fault.ts";
@@ -71,9 +71,7 @@ export class TopicCreation {
         fields: { topic: this.topic.name },
       });
       if (code !== responseCodes.success) continue;
-      const { offsetTable } = looseJson<{ offsetTable: { [queue: string]: { maxOffset: number } } }>(
-        new TextDecoder().decode(body),
-      );
+      const { offsetTable } = looseJsonIn<{ offsetTable: { [queue: string]: { maxOffset: number } } }>(body);
       if (Object.values(offsetTable).some(({ maxOffset }) => maxOffset > 0)) return false;
     }
     return true;

@@ -2,7 +2,7 @@ import type { Task } from "../base/task.ts";
 import type { RegisteredGroup } from "../broker/client/topic-route.ts";
 import type { GroupCount, GroupCounts } from "../broker/consume/group-counts.ts";
 import { requests } from "../broker/protocol/codes.ts";
-import { looseJson } from "../broker/protocol/loose-json.ts";
+import { looseJsonIn } from "../broker/protocol/loose-json.ts";
 import type { RemotingCommand } from "../broker/protocol/remoting.ts";
 import { toJson } from "../broker/state/entries.ts";
 import { ClusterCalls, leaderOf } from "./cluster-calls.ts";
@@ -24,7 +24,7 @@ export interface JobCounts {
   readonly isPaused: boolean;
 }
 
-const jsonOf = <T>({ body }: RemotingCommand): T => looseJson<T>(new TextDecoder().decode(body));
+const jsonOf = <T>({ body }: RemotingCommand): T => looseJsonIn<T>(body);
 
 /** One call about a consumer group. It needs a leader in every broker group, and never returns a partial result. */
 export class GroupControl {

@@ -1,6 +1,6 @@
 import { groupIdFields } from "../protocol/addressee.ts";
 import { requests, responseCodes } from "../protocol/codes.ts";
-import { looseJson } from "../protocol/loose-json.ts";
+import { looseJsonIn } from "../protocol/loose-json.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 
 export interface ListedGroup {
@@ -47,7 +47,7 @@ export class Addressees {
 
 function listingOf(body: Uint8Array): Listing | undefined {
   try {
-    return looseJson<Listing | undefined>(new TextDecoder().decode(body));
+    return looseJsonIn<Listing | undefined>(body);
   } catch {
     // The caller parses the response too, and reports that it is malformed.
     return undefined;

@@ -1,12 +1,11 @@
-import { looseJson } from "../protocol/loose-json.ts";
+import { looseJsonIn } from "../protocol/loose-json.ts";
 
 /** A broker group's consumer groups, by name. */
 export type GroupTable = { readonly [name: string]: { readonly consumeEnable?: boolean } };
 
 /** @param body of the response to `getAllConsumerGroups`. */
 export const groupTableIn = (body: Uint8Array): GroupTable =>
-  looseJson<{ subscriptionGroupTable?: GroupTable }>(new TextDecoder().decode(body)).subscriptionGroupTable ??
-  {};
+  looseJsonIn<{ subscriptionGroupTable?: GroupTable }>(body).subscriptionGroupTable ?? {};
 
 /**
  * A broker group that was added after a consumer group was paused does not know that group, and would deliver to it. Create

@@ -3,7 +3,7 @@ import { type Task, wait } from "../../base/task.ts";
 import { type Micros, second } from "../../base/units.ts";
 import { groupIdFields } from "../protocol/addressee.ts";
 import { permissions, requests, responseCodes } from "../protocol/codes.ts";
-import { looseJson } from "../protocol/loose-json.ts";
+import { looseJsonIn } from "../protocol/loose-json.ts";
 import { hashOf } from "../protocol/message.ts";
 import { downText, missingHostsIn, unseenGroupsIn } from "../protocol/missing-groups.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
@@ -130,7 +130,7 @@ export function* askForRoutes(
 }
 
 function routesIn({ fields, body }: RemotingCommand): readonly TopicRoute[] {
-  const { brokerDatas, queueDatas } = looseJson<RouteResponse>(new TextDecoder().decode(body));
+  const { brokerDatas, queueDatas } = looseJsonIn<RouteResponse>(body);
   const idOf = (name: string): string | undefined => fields[groupIdFields.prefix + name];
   return queueDatas.map(({ brokerName: name, readQueueNums: queues, perm }) => ({
     name,
@@ -147,9 +147,9 @@ export const noLeaderAt = (address: string): string =>
 /** The groups in a response to `getClusterInfo`. Leaders register with id 0. A malformed response names no group. */
 export function groupsIn(clusterInfo: Uint8Array): readonly RegisteredGroup[] {
   try {
-    const { brokerAddrTable } = looseJson<{
+    const { brokerAddrTable } = looseJsonIn<{
       brokerAddrTable: { readonly [name: string]: ListedGroup & { readonly cluster: string } };
-    }>(new TextDecoder().decode(clusterInfo));
+    }>(clusterInfo);
     return Object.values(brokerAddrTable).map(({ brokerName: name, cluster, brokerAddrs }) => {
       const leader = String(brokerAddrs["0"]);
       return { name, cluster, leader: isAddress(leader) ? leader : undefined };

@@ -8,3 +8,7 @@ export function looseJson<T>(text: string): T {
     .replace(/([{,]\s*)(\{[^{}]*\}):/g, (_, before, key) => `${before}${JSON.stringify(key)}:`);
   return JSON.parse(quoted === "" ? "null" : quoted) as T;
 }
+
+/** As `looseJson`, for the UTF-8 bytes of a body or a file. */
+export const looseJsonIn = <T>(bytes: Uint8Array | undefined): T =>
+  looseJson<T>(new TextDecoder().decode(bytes));

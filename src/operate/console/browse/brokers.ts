@@ -1,6 +1,6 @@
 import type { GroupCounts } from "../../../core/broker/consume/group-counts.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
-import { looseJson } from "../../../core/broker/protocol/loose-json.ts";
+import { looseJsonIn } from "../../../core/broker/protocol/loose-json.ts";
 import {
   decodeMessages,
   messageBytesMin,
@@ -105,9 +105,7 @@ export class Brokers {
     const responses = await Promise.all(
       this.leaders.map(({ address }) => this.request(address, code, fields)),
     );
-    return responses.flatMap((response) =>
-      response === undefined ? [] : [looseJson<T>(new TextDecoder().decode(response.body))],
-    );
+    return responses.flatMap((response) => (response === undefined ? [] : [looseJsonIn<T>(response.body)]));
   }
 
   topics(): Promise<readonly string[]> {
@@ -117,10 +115,7 @@ export class Brokers {
         servers.map(({ name }) => this.request(name, requests.getAllTopics, {})),
       );
       return sorted(
-        lists.flatMap(
-          (response) =>
-            looseJson<{ topicList: string[] }>(new TextDecoder().decode(response?.body)).topicList,
-        ),
+        lists.flatMap((response) => looseJsonIn<{ topicList: string[] }>(response?.body).topicList),
       );
     });
   }

@@ -6,7 +6,7 @@ import {
   legacyConfigNames,
   legacyConfigOf,
 } from "../../../../core/broker/import/apache-config.ts";
-import { looseJson } from "../../../../core/broker/protocol/loose-json.ts";
+import { looseJsonIn } from "../../../../core/broker/protocol/loose-json.ts";
 import { readSmallFile, whyUnreadable } from "../../../platform/process/read-file.ts";
 
 const bytesMax = 256 * 1_024 * 1_024;
@@ -28,7 +28,7 @@ export function readLegacyConfig(directory: string, warn: (warning: string) => v
     const reasons: string[] = [];
     for (const candidate of [file, `${file}.bak`]) {
       try {
-        const table = looseJson<unknown>(new TextDecoder().decode(readSmallFile(candidate, bytesMax)));
+        const table = looseJsonIn<unknown>(readSmallFile(candidate, bytesMax));
         if (typeof table !== "object" || table === null) throw new Error("it does not contain a table");
         tables[name] = table;
         break;
