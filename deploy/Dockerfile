@@ -1,4 +1,4 @@
-# In the root of a clone: docker build --file deploy/Dockerfile --tag quorumlog:0.6.0-dev .
+# In the root of a clone: docker build --file deploy/Dockerfile --tag quorumlog:0.6.0 .
 FROM node:26-trixie-slim AS build
 WORKDIR /source
 COPY . .

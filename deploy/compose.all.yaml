@@ -4,7 +4,7 @@ name: quorumlog-all
 
 services:
   quorumlog:
-    image: quorumlog:0.6.0-dev
+    image: quorumlog:0.6.0
     pull_policy: never
     command: [serve, all, --data=/var/lib/quorumlog, --hosts=quorumlog, --allow-insecure]
     environment: { QUORUMLOG_HOSTS: quorumlog }

@@ -3,7 +3,7 @@
 name: quorumlog
 
 x-server: &server
-  image: quorumlog:0.6.0-dev
+  image: quorumlog:0.6.0
   pull_policy: never
   entrypoint: [sh, -ec]
   restart: unless-stopped
@@ -76,7 +76,7 @@ x-broker: &broker
       exec quorumlog serve broker --config /tmp/broker.conf
 
 x-client: &client
-  image: quorumlog:0.6.0-dev
+  image: quorumlog:0.6.0
   pull_policy: never
   environment:
     QUORUMLOG_PEERS: n0-log0:40911;n1-log1:40911;n2-log2:40911

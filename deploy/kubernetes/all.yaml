@@ -51,7 +51,7 @@ spec:
             matchLabels: { app: quorumlog-all }
       containers:
         - name: quorumlog-all
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [quorumlog, serve, all]

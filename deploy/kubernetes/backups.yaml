@@ -40,7 +40,7 @@ spec:
                     matchLabels: { statefulset.kubernetes.io/pod-name: quorumlog-0 }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.6.0-dev
+              image: registry.example/quorumlog:0.6.0
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]
@@ -84,7 +84,7 @@ spec:
                     matchLabels: { statefulset.kubernetes.io/pod-name: metadata-0 }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.6.0-dev
+              image: registry.example/quorumlog:0.6.0
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]
@@ -122,7 +122,7 @@ spec:
             { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.6.0-dev
+              image: registry.example/quorumlog:0.6.0
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]
@@ -171,7 +171,7 @@ spec:
                     matchLabels: { statefulset.kubernetes.io/pod-name: broker-0 }
           containers:
             - name: backup
-              image: registry.example/quorumlog:0.6.0-dev
+              image: registry.example/quorumlog:0.6.0
               securityContext:
                 { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
               command: [quorumlog, backup]

@@ -47,7 +47,7 @@ spec:
             matchLabels: { app: quorumlog-name-server }
       containers:
         - name: name-server
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
@@ -142,7 +142,7 @@ spec:
             matchLabels: { app: quorumlog-broker }
       containers:
         - name: broker
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
@@ -243,7 +243,7 @@ spec:
             matchLabels: { app: quorumlog-broker-proxy }
       containers:
         - name: broker-proxy
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]

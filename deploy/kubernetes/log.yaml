@@ -49,7 +49,7 @@ spec:
             matchLabels: { app: quorumlog }
       containers:
         - name: quorumlog
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [quorumlog, start]

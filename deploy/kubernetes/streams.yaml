@@ -48,7 +48,7 @@ spec:
             matchLabels: { app: quorumlog-metadata }
       containers:
         - name: metadata
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
@@ -150,7 +150,7 @@ spec:
             matchLabels: { app: quorumlog-bookie }
       containers:
         - name: bookie
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
@@ -248,7 +248,7 @@ spec:
             matchLabels: { app: quorumlog-write-proxy }
       containers:
         - name: write-proxy
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
@@ -299,7 +299,7 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       containers:
         - name: init
-          image: registry.example/quorumlog:0.6.0-dev
+          image: registry.example/quorumlog:0.6.0
           securityContext:
             { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
