@@ -33,7 +33,10 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
   it("names the node whose copy is missing, and does not proceed without it", async () => {
     await type(`rm -r ${store(2)}/*; { nohup sh bin/mqnamesrv > names.log 2>&1 & }`);
     await startBrokers(0, 1);
-    await until("cat n0.log", /peer n2 has been unreachable for 3 s/);
+    await until(
+      "cat n0.log",
+      /peer n2 has been unreachable for 3 s: refused. A new group serves only once every/,
+    );
     await startBrokers(2);
     await until("cat n0.log", /n2 has no copy, or a different copy, of the old commit log/);
     await until("cat n2.log", /n0 imported an old commit log that this node does not have/);

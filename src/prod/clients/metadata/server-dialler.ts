@@ -148,7 +148,7 @@ export class ServerDialler {
       if (!isAccepted || chunks > 0) this.refusals.delete(address);
       else
         this.refusals.set(address, {
-          why: `${address} accepts connections but opens no session. It may be overloaded, or at its limit of maxClientCnxns. ${this.guess}`,
+          why: `${address} accepts connections but opens no session. It may have no leader, be overloaded, or be at its limit of maxClientCnxns. ${this.guess}`,
           isCertain: false,
         });
     });

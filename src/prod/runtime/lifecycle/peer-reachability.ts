@@ -41,16 +41,22 @@ export class PeerReachability {
   private readonly others: () => readonly PeerAddress[];
   private seen = new Map<Address, PeerState>();
   private readonly logger: Pick<Logger, "info" | "warn">;
+  private readonly isForming: () => boolean;
   private readonly now: () => number;
 
-  /** @param others the other nodes, as currently known. */
+  /**
+   * @param others the other nodes, as currently known.
+   * @param isForming whether the node waits to form a new group, for which a majority is not enough.
+   */
   constructor(
     others: () => readonly PeerAddress[],
     logger: Pick<Logger, "info" | "warn">,
+    isForming: () => boolean,
     now: () => number = () => performance.now(),
   ) {
     this.others = others;
     this.logger = logger;
+    this.isForming = isForming;
     this.now = now;
   }
 
@@ -127,9 +133,10 @@ export class PeerReachability {
     if (seen.logged || this.now() - seen.since < unreachableNoticeMs) return;
     seen.logged = true;
     const { peer } = seen;
+    const effect = this.isForming() ? ". A new group serves only once every member has started" : "";
     this.logger.warn(
       { peer, reason },
-      `peer ${peer} has been unreachable for ${unreachableNoticeMs / 1_000} s: ${reason}`,
+      `peer ${peer} has been unreachable for ${unreachableNoticeMs / 1_000} s: ${reason}${effect}`,
     );
   }
 }

@@ -95,7 +95,13 @@ export class RaftNode {
     this.clock = new SystemClock(turns);
     this.contained = logContained(logger);
     const peers = (): readonly PeerAddress[] => nodesOf(this.node);
-    this.reachability = new PeerReachability(() => peers().filter(({ node }) => node !== self), logger);
+    this.reachability = new PeerReachability(
+      () => peers().filter(({ node }) => node !== self),
+      logger,
+      () =>
+        !this.joins &&
+        this.statuses().some(({ opening, cluster }) => opening === undefined && cluster === ""),
+    );
     this.metrics = new Metrics({
       version,
       groups: () => this.statuses(),

@@ -23,6 +23,7 @@ describe("a node's view of peer reachability", () => {
     reach = new PeerReachability(
       () => peers,
       logger as never,
+      () => false,
       () => now,
     );
     const connection: Connection = { send: () => true, queuedBytes: () => 0, close: () => undefined };
