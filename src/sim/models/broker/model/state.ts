@@ -788,8 +788,11 @@ export class StateModel {
       );
       if (!isGone) taken.push(delivery);
       // `canDeliverMore` tries a take on copies of the subscriptions.
-      else if (holder === this.subscription(holder.group, holder.topic))
+      else if (holder === this.subscription(holder.group, holder.topic)) {
         this.lose(holder.group, holder.topic, 1);
+        // Its key passes to a message that is blocked already, not to one that this take finds later.
+        this.unblock();
+      }
     }
     if (!take.prefersNew) this.deliverNew([subscription, ...adopted], take, windows, taken);
     return taken.map(({ popId: _, ...reported }) => reported);
