@@ -36,6 +36,22 @@ export function readFor(
   );
 }
 
+export const unreadableNow: RemotingResponse = refuse(
+  responseCodes.systemError,
+  "the messages cannot be read now",
+);
+
+/** Whether a message that the log retains could not be read. A response without it would deny that it exists. */
+export function hasUnreadable(
+  { log, state }: BrokerContext,
+  locations: readonly number[],
+  messages: Messages,
+): boolean {
+  return messages.some(
+    (message, at) => message === undefined && (locations[at] as number) >= log.retainedFrom(state.expired),
+  );
+}
+
 /** Reads the message with an id, from its latest copy if its own entry is gone. @returns undefined if both are. */
 export function* readById(context: BrokerContext, reply: Reply, id: number): Task<Uint8Array | undefined> {
   const [message] = yield* readFor(context, reply, [id], 1);

@@ -59,6 +59,30 @@ function setUp(formatMax?: number) {
   return { broker, ask, pop, fail, kill, sendDead, resolve, states, counts, letters };
 }
 
+describe("a message that the disk cannot read for a moment", () => {
+  it("fails a listing, a search, a move to the dead letters and a replay, which succeed afterwards", () => {
+    const { broker, ask, pop, fail, resolve } = setUp();
+    const afterReadError = (request: () => ReturnType<typeof ask>) => {
+      for (let index = 0; index < 100; index++) broker.unreadable.add(index);
+      expect(request()).to.include({ code: 1, remark: "the messages cannot be read now" });
+      broker.unreadable.clear();
+      const response = request();
+      expect(response.code).to.equal(0);
+      return response;
+    };
+    broker.send("t", "a", { KEYS: "k" });
+    fail(pop("t")[0], "first");
+    for (const code of [requests.listRetries, requests.queryMessage])
+      expect(
+        decodeMessages(afterReadError(() => ask(code, "t", { key: "k" })).body).map(textOf),
+      ).to.deep.equal(["a"]);
+    const [{ extraInfo }] = pop("t");
+    afterReadError(() => ask(requests.sendMessageBack, "t", { extraInfo }));
+    afterReadError(() => resolve(0, "replayed"));
+    expect(broker.pull("%RETRY%g").map(textOf)).to.deep.equal(["a"]);
+  });
+});
+
 describe("the error of a failed message", () => {
   it("is delivered with its retry after a restart, and ends with its delivery", () => {
     const { broker, ask, pop, fail } = setUp();

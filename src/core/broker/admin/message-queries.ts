@@ -13,7 +13,7 @@ import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-
 import { toJson } from "../state/entries.ts";
 import { type Queue, retains } from "../state/queues.ts";
 import { offsetAtTime } from "../state/store-times.ts";
-import { readById, readFor, respondAfter } from "../steps.ts";
+import { hasUnreadable, readById, readFor, respondAfter, unreadableNow } from "../steps.ts";
 
 const foundMax = 64;
 const listedMax = 1_024;
@@ -139,6 +139,7 @@ export class MessageQueries {
       const query = index.withKey({ topic, key, times, before, countMax });
       const candidates = yield* found.size === 0 ? query : orElse(query, []);
       const messages = yield* readFor(this.context, reply, candidates, responseBytesMax);
+      if (hasUnreadable(this.context, candidates, messages)) return unreadableNow;
       for (const [at, message] of messages.entries()) {
         before = candidates[at] as number;
         const queue = message && hasKey(message, topic, key) ? queues[addressOf(message).queue] : undefined;

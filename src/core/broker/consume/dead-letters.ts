@@ -13,7 +13,7 @@ import type { Receipt } from "../state/deliveries.ts";
 import { discardEntry, type MessageNote } from "../state/entries.ts";
 import { originsOf } from "../state/origins.ts";
 import { retains } from "../state/queues.ts";
-import { respondAfter } from "../steps.ts";
+import { hasUnreadable, respondAfter, unreadableNow } from "../steps.ts";
 import { receiptOf } from "./receipts.ts";
 
 type Popped = Omit<Receipt, "attempt">;
@@ -136,6 +136,7 @@ export class DeadLetters {
     function* readAndUse(): Task<undefined> {
       const { id: commitLogOffset, location } = yield* locateMessage(context, popped);
       context.log.readFor(reply, [location], 1, ([message]) => {
+        if (hasUnreadable(context, [location], [message])) return reply(unreadableNow);
         if (message === undefined)
           return reply(refuse(responseCodes.staleReceipt, "the message no longer exists"));
         const refusal = use({ ...decodeMessage(message), commitLogOffset }, message);

@@ -13,7 +13,7 @@ import type { RemotingResponse, Reply } from "../protocol/remoting-server.ts";
 import type { BrokerState } from "../state/broker-state.ts";
 import { checkPulled } from "../state/invariants.ts";
 import { type Queue, queueKey } from "../state/queues.ts";
-import { respondAfter } from "../steps.ts";
+import { respondAfter, unreadableNow } from "../steps.ts";
 import { isBroadcasting } from "./clients.ts";
 import { addsTags, type Filter, filterOfPull } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
@@ -250,7 +250,7 @@ export class Pulls {
       return { remark: "FOUND", fields, body };
     }
     if (next > pull.offset) return { code: responseCodes.pullAgain, fields };
-    return { code: responseCodes.systemError, remark: "the messages cannot be read now" };
+    return unreadableNow;
   }
 
   arrived(topic: string, queue: number): void {

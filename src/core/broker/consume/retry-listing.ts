@@ -8,7 +8,7 @@ import { joinMessages } from "../protocol/message.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import type { RemotingResponse, Reply } from "../protocol/remoting-server.ts";
 import type { Receipt } from "../state/deliveries.ts";
-import { readFor } from "../steps.ts";
+import { hasUnreadable, readFor, unreadableNow } from "../steps.ts";
 import { locateMessage } from "./dead-letters.ts";
 
 /** A popped message that waits for its next attempt. */
@@ -58,6 +58,7 @@ export function* listRetries(
   const locations = places.map(({ location }) => location);
   const messages =
     found.length === 0 ? [] : yield* readFor(context, reply, locations, state.capacity.responseBytesMax);
+  if (hasUnreadable(context, locations, messages)) return unreadableNow;
   const listed = messages.flatMap((message, at) => {
     if (message === undefined || reply.refusalOf(needsToRead(holder, message)) !== undefined) return [];
     const { queue: id, offset, attempts, retryAt, failure } = found[at] as Receipt & ListedRetry;

@@ -115,6 +115,11 @@ export class LogTap {
     );
   }
 
+  /** Whether a response reports a failed read or query, and there was one. */
+  isReadFailure(failures: number, response: Frame): boolean {
+    return this.failures > failures && mismatch(response, { code: codes.systemError }) === undefined;
+  }
+
   /** Whether a message could not be found or read. */
   hasFailedSince(failures: number, commitLogOffset: number): boolean {
     return (this.failedAt.get(commitLogOffset) ?? 0) > failures || this.hasIndexFailedSince(failures);

@@ -300,7 +300,7 @@ export function expectSearch(
   const hasCopies = (): boolean => queued.some(({ copy }) => copy !== undefined);
   return {
     check: (response) => {
-      if (log.isIndexFailure(failures, response)) return undefined;
+      if (log.isReadFailure(failures, response)) return undefined;
       if (context.state() !== state || state.expiries !== expiries || state.generation(topic) !== generation)
         return checkGenuine(context, response);
       const returned = new Set(readMessages(response.body).map(({ commitLogOffset }) => commitLogOffset));

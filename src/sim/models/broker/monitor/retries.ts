@@ -172,7 +172,7 @@ export function expectSendBack(context: MonitorContext, fields: Fields, isReplay
       log.deferred.delete(write);
       if (log.hasFailedSince(failures, commitLogOffset) && mismatch(response, missing) === undefined)
         return undefined;
-      if (log.isIndexFailure(failures, response)) return undefined;
+      if (log.isReadFailure(failures, response)) return undefined;
       if (
         isLate &&
         [notServing.code, forbidden.code, ...(isReplay ? [noTopic.code] : [])].includes(response.code)
