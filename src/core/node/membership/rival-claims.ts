@@ -3,8 +3,11 @@ import { type Micros, second } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Hello, Refusal } from "../peers/peer-frame.ts";
 
-/** A peer that lists this node dials it at least once per second. */
-const confirmationTimeout: Micros = 3 * second;
+/**
+ * A peer that lists this node dials it at least once per second. After this machine has lost power, the peer first needs
+ * up to 5 s to give up its previous connection or attempt.
+ */
+const confirmationTimeout: Micros = 8 * second;
 
 export interface RivalClaimsOptions {
   readonly self: NodeId;
