@@ -120,7 +120,9 @@ async function snapshot(cell: Cell, { group, target }: Stack): Promise<void> {
 /** A reader has one slow link to all servers, over which the light client writes too. */
 async function reader(cell: Cell, stack: Stack): Promise<void> {
   const load = await cell.startLoad(stack.target, 4 * kibibyte);
-  await load("fill", 2_559);
+  await load("fill", 2_558);
+  // A reader finds the end of an open ledger in each bookie's last entry. For a stream, that could be a batch of 1 MiB.
+  await load("fill", 1);
   const endObservation = await cell.observe(stack);
   const finish = async (): Promise<boolean> => (await load("read", 25_000)) === 2_560;
   await measure(cell, { bytes: 10 * mebibyte, link: cell.hardware.linksOf().outward, finish });
