@@ -13,6 +13,7 @@ describe("a pop whose response was lost", () => {
   const named = (popId: string, more = {}) => ({ popId, reportsLoss: true, ...more });
   const pop = (popId: string, more = {}) =>
     group.pop(named(popId, more)).map(({ text, attempt }) => `${text}:${attempt}`);
+  const popAll = () => ["p1", "p2", "p3"].flatMap((popId) => pop(popId, { maxMsgNums: 128 }));
   const report = (popId: string) => group.ask(requests.withdrawPop, { popId, isLost: true }).code;
   const reelect = (): void => {
     for (const leader of ["n1", "n0"]) group.broker.elect(nodeId(leader));
@@ -51,7 +52,26 @@ describe("a pop whose response was lost", () => {
     expect(pop("lost", { maxMsgNums: 128 })).to.have.length(102);
     group.broker.faults.push("pending-full");
     expect(report("lost")).to.equal(responseCodes.notServing);
-    expect(pop("next", { maxMsgNums: 128 }).filter((text) => text.endsWith(":1"))).to.have.length(102);
+    expect(popAll().filter((text) => text.endsWith(":1"))).to.have.length(102);
+  });
+
+  it("returns each message of a large pop once, if the next pop is lost too while the log refuses an append", () => {
+    group.sendMany("c", 100, false);
+    const all = pop("lost", { maxMsgNums: 128 });
+    report("lost");
+    group.broker.faults.push(undefined, "pending-full");
+    pop("lost too", { maxMsgNums: 128 });
+    group.broker.faults.length = 0;
+    expect(report("lost too")).to.equal(0);
+    expect(popAll()).to.have.members(all);
+  });
+
+  it("returns a message once, if the next pop has an unknown outcome and is lost too", () => {
+    pop("lost");
+    report("lost");
+    group.broker.faults.push("outcome-unknown");
+    expect([pop("lost too"), report("lost too")]).to.deep.equal([[], 0]);
+    expect(popAll()).to.deep.equal(["a1:1", "b1:1"]);
   });
 
   it("returns a message once that did not fit into its response", () => {

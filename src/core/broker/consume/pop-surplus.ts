@@ -1,16 +1,22 @@
 import type { Delivery } from "../state/open-deliveries.ts";
 
+const placeOf = ({ queue, offset, origin }: Delivery): string => `${queue}:${offset}:${origin}`;
+
 /**
  * Messages that a pop took but its response could not hold or was lost with, or that a consumer has handed back. No consumer
  * uses their receipts, so the next pop of the consumer group gets them under the same attempt. Only the leader knows
  * them: a new leader takes them again, as a further attempt.
  */
 export class PopSurplus {
+  /** By group and topic. No message is listed twice, or two pops would get the same receipt. */
   private readonly deliveries = new Map<string, readonly Delivery[]>();
 
   add(group: string, topic: string, surplus: readonly Delivery[]): void {
+    if (surplus.length === 0) return;
     const key = `${group}@${topic}`;
-    if (surplus.length > 0) this.deliveries.set(key, [...surplus, ...(this.deliveries.get(key) ?? [])]);
+    const places = new Set(surplus.map(placeOf));
+    const others = this.deliveries.get(key)?.filter((delivery) => !places.has(placeOf(delivery))) ?? [];
+    this.deliveries.set(key, [...surplus, ...others]);
   }
 
   has(group: string, topic: string): boolean {
