@@ -1,6 +1,7 @@
 import type { Delivery } from "../state/open-deliveries.ts";
 
-const placeOf = ({ queue, offset, origin }: Delivery): string => `${queue}:${offset}:${origin}`;
+const receiptKey = ({ queue, offset, attempt, origin }: Delivery): string =>
+  `${queue}:${offset}:${attempt}:${origin}`;
 
 /**
  * Messages that a pop took but its response could not hold or was lost with, or that a consumer has handed back. No consumer
@@ -8,14 +9,14 @@ const placeOf = ({ queue, offset, origin }: Delivery): string => `${queue}:${off
  * them: a new leader takes them again, as a further attempt.
  */
 export class PopSurplus {
-  /** By group and topic. No message is listed twice, or two pops would get the same receipt. */
+  /** By group and topic. No receipt is listed twice, or two pops would get it. */
   private readonly deliveries = new Map<string, readonly Delivery[]>();
 
   add(group: string, topic: string, surplus: readonly Delivery[]): void {
     if (surplus.length === 0) return;
     const key = `${group}@${topic}`;
-    const places = new Set(surplus.map(placeOf));
-    const others = this.deliveries.get(key)?.filter((delivery) => !places.has(placeOf(delivery))) ?? [];
+    const added = new Set(surplus.map(receiptKey));
+    const others = this.deliveries.get(key)?.filter((delivery) => !added.has(receiptKey(delivery))) ?? [];
     this.deliveries.set(key, [...surplus, ...others]);
   }
 
