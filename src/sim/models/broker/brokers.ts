@@ -75,6 +75,7 @@ export class BrokerGroups implements SimService {
         base,
         entries: new Map(),
         last: -1,
+        expired: 0,
         messages,
         waitingSince: new Map(),
         seenGrants: new Map(),

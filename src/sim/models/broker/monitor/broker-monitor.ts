@@ -300,7 +300,9 @@ export class BrokerMonitor implements ServerModel {
   }
 
   private tick(): void {
-    const isUnready = !this.isServing() && this.leads() && this.barriers === 0;
+    // A new group chooses its format only once its leader has heard from every member.
+    const hasFormat = this.context.state().format >= 4;
+    const isUnready = hasFormat && !this.isServing() && this.leads() && this.barriers === 0;
     this.unreadyTicks = isUnready ? this.unreadyTicks + 1 : 0;
     // A leader whose barrier failed tries again within a second.
     if (this.unreadyTicks > this.context.ticksFor(second))

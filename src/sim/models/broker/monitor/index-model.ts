@@ -86,7 +86,8 @@ export class IndexModel {
     const { state } = this.service();
     const model = context.state();
     const first = retained(queue).find(({ message }) => message.commitLogOffset >= start);
-    if (first === undefined) return;
+    // After a crash, the files may reflect an expiry that the broker has yet to apply again. It serves only after that.
+    if (first === undefined || first.message.commitLogOffset < context.history.expired) return;
     const { expiries } = model;
     // A failure of the broker's own index would excuse its responses.
     const search = new MessageIndex(state).firstWith(

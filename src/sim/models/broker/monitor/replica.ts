@@ -47,6 +47,8 @@ export interface History {
   readonly entries: Map<number, Committed>;
   /** The highest index that any broker has applied. */
   last: number;
+  /** The commit log offset before which messages have expired, as of `last`. */
+  expired: number;
   /** By commit log offset. */
   readonly messages: Map<number, Message>;
   /** The sends that were refused, by `sendKeyOf`. */
@@ -230,6 +232,7 @@ export class ReplicaModel implements Application {
     const { command } = committed;
     history.entries.set(index, committed);
     history.last = index;
+    history.expired = this.model.expired;
     for (const [offset, checks] of command.kind === "checks" ? command.due : []) {
       const key = `${offset} ${checks + 1}`;
       if (!history.waitingSince.has(key)) history.waitingSince.set(key, history.now());
