@@ -25,7 +25,7 @@ describe("the model of pops", () => {
     };
     const context = {
       state: () => state,
-      history: { groupConfig: {} },
+      history: { groupConfig: {}, capacity: { responseBytesMax: 1_000 } },
       log: { failures: 0 },
       nowMs: () => now,
       monotonic: () => 0,
