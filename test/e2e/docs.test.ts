@@ -9,7 +9,7 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
   { command: /^npm (ci|test|run test:simulate)\b/, reason: ".ci/run runs it; running it here would recurse" },
   {
     command:
-      /^npm run soak -- (backup|gaps|failover|broker-backlog|broker-kills|restart|retention|members|cluster-upgrade --only \w+|backpressure|disk-full|overload)$/,
+      /^npm run soak -- (backup|gaps|failover|broker-backlog|broker-kills|restart|retention|members|cluster-upgrade --only \w+|backpressure|disk-full|overload)( --seconds \d+)?$/,
     reason: "it kills, suspends and overloads its own servers, and takes 30 s even in its short form",
   },
   {
@@ -109,6 +109,9 @@ const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run soak -- [a-z-]+$/, " --short"],
 ];
 
+/** Commands that take minutes as the manual shows them. */
+const lengthy = /^npm run (bench|soak) -- (?!.*--help)/;
+
 /** A benchmark fails if it is faster than its disk probe, which a busy disk can slow down. */
 const unsynced = /^FAILED .*something is not synced$/m;
 
@@ -145,6 +148,7 @@ describe("e2e: the documents", function () {
           const reason = skipped.find(({ command }) => command.test(text))?.reason;
           if (reason !== undefined) skipLoudly(this, reason);
           const more = shorter.find(([command]) => command.test(text))?.[1] ?? "";
+          if (lengthy.test(text)) expect(more, "add the command to `shorter` or `skipped`").not.to.equal("");
           const ran = await terminal.type(`${text}${more}`);
           if (ran === undefined) return;
           if (unsynced.test(ran.stdout.toString()))
