@@ -37,6 +37,36 @@ describe("a broker group that takes over from an old master", () => {
     expect(broker.pull("t", 1).map(textOf)).to.deep.equal(["two", "three", "four"]);
   });
 
+  describe("if an old message cannot be read while it is indexed", () => {
+    function setUp() {
+      const master = new OldMaster();
+      const [place] = ["one", "two"].map((text) => master.store("t", text, { properties: { KEYS: text } }));
+      const imported = master.leave();
+      const message = master.messages.get(place);
+      master.messages.delete(place);
+      const broker = new InProcessBroker(master.log, imported);
+      const search = (key: string) =>
+        decodeMessages(broker.ask(requests.queryMessage, { topic: "t", key }).body).map(textOf);
+      return { broker, search, repair: () => master.messages.set(place, message) };
+    }
+
+    it("reads it again, so that a search finds its key", () => {
+      const { broker, search, repair } = setUp();
+      broker.clock.pass(10 * second);
+      repair();
+      broker.clock.pass(3 * second);
+      expect(search("one")).to.deep.equal(["one"]);
+    });
+
+    it("serves the other messages if the error persists, and warns", () => {
+      const { broker, search } = setUp();
+      broker.clock.pass(40 * second);
+      expect(search("two")).to.deep.equal(["two"]);
+      expect(broker.pull("t", 1).map(textOf)).to.deep.equal(["two"]);
+      expect(broker.warnings.filter((text) => /Searches by key will not find/.test(text))).to.have.length(1);
+    });
+  });
+
   it("delivers delayed messages when they are due, and does not redeliver those already released", () => {
     const master = new OldMaster();
     const waits = (id: string): { [name: string]: string } => ({

@@ -6,8 +6,10 @@ import type { Timer } from "../../io/clock.ts";
 import { pause } from "../../io/pause.ts";
 import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { BrokerContext } from "../context.ts";
+import type { Messages } from "../raft-log.ts";
 import { BrokerState } from "../state/broker-state.ts";
 import { queueOfKey } from "../state/queues.ts";
+import { hasUnreadable } from "../steps.ts";
 import type { Span } from "./run.ts";
 import type { RunBuilder } from "./run-builder.ts";
 import { IndexScrubber } from "./scrubber.ts";
@@ -16,6 +18,8 @@ const checkInterval: Micros = second;
 const flushWait: Micros = 20 * millisecond;
 /** The part of a legacy commit log that is indexed in one step. */
 const legacyStepBytes = mebibyte / 4;
+/** Consumers wait for the index, so a corrupt legacy message may delay it only this often, a second each time. */
+const readRetriesMax = 30;
 
 /**
  * Fills the gaps in a broker's index, while the broker serves. Whether and where an entry enqueues a message
@@ -27,6 +31,8 @@ export class IndexRebuilder {
   private readonly task: PeriodicTask;
   private readonly scrubber = new IndexScrubber();
   private wasIncomplete = false;
+  /** The retries of legacy reads since the last one that succeeded. */
+  private readRetries = 0;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -151,11 +157,31 @@ export class IndexRebuilder {
     });
     while (found.length > 0) {
       const offsets = found.map(({ entry }) => entry.commitLogOffset);
-      const messages = yield* this.context.log.messages(offsets, mebibyte);
+      const messages = yield* this.readLegacy(offsets);
       for (const [at, { position, entry }] of found.splice(0, messages.length).entries())
         builder.enqueued(position, entry, messages[at]);
     }
     builder.reached(last);
+  }
+
+  /** Retries after a read error, because a message that is indexed without its keys never gets them. */
+  private *readLegacy(offsets: readonly number[]): Task<Messages> {
+    const { context } = this;
+    for (let isRetry = false; ; isRetry = true) {
+      const messages = yield* context.log.messages(offsets, mebibyte);
+      if (!hasUnreadable(context, offsets, messages)) {
+        if (isRetry) this.readRetries = 0;
+        return messages;
+      }
+      if (this.readRetries === readRetriesMax) {
+        if (isRetry)
+          context.warn("Some imported messages are unreadable. Searches by key will not find them.");
+        return messages;
+      }
+      this.readRetries += 1;
+      yield* pause(context.clock, second);
+      yield* this.keepPace();
+    }
   }
 
   /** Lets other work run, and waits while the index is behind with its writes. */
