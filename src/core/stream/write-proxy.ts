@@ -158,7 +158,10 @@ export class WriteProxy {
     const owned = this.own(stream, []);
     yield* wait<void>((done) =>
       runTask(this.acquire(stream, owned), (error, owner) => {
+        const isUnused = owned.waiting.length === 0;
         this.acquired(stream, owned, error, owner);
+        // Its lock would keep Apache's writers out, and readers from recovering a later segment.
+        if (isUnused && this.owned.get(stream) === owned) this.release(stream, true);
         done(error, undefined);
       }),
     );

@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { runTask } from "#core/base/task";
 import type { Metadata } from "#core/io/metadata";
 import { announce } from "#core/stream/proxy-members";
 import { type WriteContext, WriteProxy, type Written } from "#core/stream/write-proxy";
@@ -53,6 +54,24 @@ describe("write proxies", function () {
     b.metadata.close(() => undefined);
     rig.pass(second);
     expect(c.write("s", "three")).to.have.property("dlsn");
+  });
+
+  it("release a stream that they have only recovered, and keep it if a write has arrived meanwhile", () => {
+    const rig = withStreams("s");
+    const [a, b] = [proxyOf(rig, "a:1"), proxyOf(rig, "b:1")];
+    const { store } = rig.ports();
+    a.write("s", "one");
+    a.metadata.close(() => undefined);
+    rig.pass(second);
+    rig.run(b.proxy.recover("s"));
+    rig.pass(second);
+    expect(rig.run(store.read("s")).all.map(({ completed }) => completed !== undefined)).to.eql([true]);
+    expect(rig.run(store.isLocked("s"))).to.equal(false);
+
+    runTask(b.proxy.recover("s"), (error) => expect(error).to.equal(undefined));
+    expect(b.write("s", "two")).to.have.property("dlsn");
+    rig.pass(second);
+    expect(rig.run(store.isLocked("s"))).to.equal(true);
   });
 
   it("take a stream from an unreachable owner, but from a responsive one only once in 20 seconds", () => {

@@ -44,6 +44,8 @@ export class ProxyMonitor {
   /** When it last held the oldest lock of each stream, and last acknowledged a record of it. */
   private readonly ownedUntil = new Map<string, Micros>();
   private readonly recoveringSince = new Map<string, Micros>();
+  /** The streams that it has taken over for a sweep, and has neither released nor been sent a write for since. */
+  private readonly unused = new Set<string>();
   private readonly ackedAt = new Map<StreamModel, Micros>();
   /** When it last acknowledged a record of each stream that it has not lost since. */
   private readonly servedAt = new Map<string, Micros>();
@@ -75,6 +77,7 @@ export class ProxyMonitor {
     };
     process.onRelease = (stream, isIdle) => {
       handOver.onRelease(stream);
+      this.unused.delete(stream);
       if (!isIdle) return;
       // It is no longer the owner, so another writer may take or end the stream before its next write.
       for (const model of this.ackedAt.keys()) if (model.name === stream) this.ackedAt.delete(model);
@@ -83,6 +86,7 @@ export class ProxyMonitor {
     const locks = new LockMonitor(process);
     const latest = new Map<string, PendingWrite>();
     observe(proxy, "write", (call, stream, payload, txid, done, context) => {
+      this.unused.delete(stream);
       const model = models.streams.get(stream);
       if (model === undefined) return;
       const one = {
@@ -131,9 +135,15 @@ export class ProxyMonitor {
 
   /** Follows a sweep that opens a stream. */
   *recovering(stream: string, recovery: Task<void>): Task<void> {
-    this.recoveringSince.set(stream, this.process.run.world.now());
+    const { name, run } = this.process;
+    this.recoveringSince.set(stream, run.world.now());
+    this.unused.delete(stream);
     try {
       yield* recovery;
+      if (this.unused.has(stream) && !this.isStopping)
+        run.models.streams
+          .get(stream)
+          ?.fail("stream-resources-are-released", `${name} keeps its lock after it has only recovered it`);
     } finally {
       this.recoveringSince.delete(stream);
     }
@@ -150,7 +160,7 @@ export class ProxyMonitor {
     this.taken.add(model.name);
     // The stream may have been deleted and created again since that write.
     const first = [...this.pending].find((one) => one.model.name === model.name);
-    if (first === undefined) return;
+    if (first === undefined) return void this.unused.add(model.name);
     const since = Math.min(first.since, this.recoveringSince.get(model.name) ?? never);
     if (this.connectedSince <= since && (this.ownedUntil.get(model.name) ?? -1) < since)
       this.fail(first, "owner-holds-the-lock", "causes a takeover without the oldest lock");
