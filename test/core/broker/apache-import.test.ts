@@ -58,12 +58,16 @@ describe("a broker group that takes over from an old master", () => {
       expect(search("one")).to.deep.equal(["one"]);
     });
 
-    it("serves the other messages if the error persists, and warns", () => {
-      const { broker, search } = setUp();
-      broker.clock.pass(40 * second);
-      expect(search("two")).to.deep.equal(["two"]);
+    it("serves the other messages while the error persists, and refuses searches until it ends", () => {
+      const { broker, search, repair } = setUp();
+      broker.clock.pass(100 * second);
       expect(broker.pull("t", 1).map(textOf)).to.deep.equal(["two"]);
-      expect(broker.warnings.filter((text) => /Searches by key will not find/.test(text))).to.have.length(1);
+      const { code, remark } = broker.ask(requests.queryMessage, { topic: "t", key: "one" });
+      expect(code).to.equal(1);
+      expect(remark).to.match(/index/);
+      repair();
+      broker.clock.pass(3 * second);
+      expect(["one", "two"].map(search)).to.deep.equal([["one"], ["two"]]);
     });
   });
 

@@ -18,7 +18,7 @@ const checkInterval: Micros = second;
 const flushWait: Micros = 20 * millisecond;
 /** The part of a legacy commit log that is indexed in one step. */
 const legacyStepBytes = mebibyte / 4;
-/** Consumers wait for the index, so a corrupt legacy message may delay it only this often, a second each time. */
+/** A new round loads the imported state again, so a legacy read is first retried for this many seconds. */
 const readRetriesMax = 30;
 
 /**
@@ -31,8 +31,6 @@ export class IndexRebuilder {
   private readonly task: PeriodicTask;
   private readonly scrubber = new IndexScrubber();
   private wasIncomplete = false;
-  /** The retries of legacy reads since the last one that succeeded. */
-  private readRetries = 0;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -164,24 +162,19 @@ export class IndexRebuilder {
     builder.reached(last);
   }
 
-  /** Retries after a read error, because a message that is indexed without its keys never gets them. */
+  /** A message that is indexed without its keys never gets them, so an unreadable one leaves the gap open. */
   private *readLegacy(offsets: readonly number[]): Task<Messages> {
     const { context } = this;
-    for (let isRetry = false; ; isRetry = true) {
+    for (let retries = 0; retries < readRetriesMax; retries++) {
       const messages = yield* context.log.messages(offsets, mebibyte);
-      if (!hasUnreadable(context, offsets, messages)) {
-        if (isRetry) this.readRetries = 0;
-        return messages;
-      }
-      if (this.readRetries === readRetriesMax) {
-        if (isRetry)
-          context.warn("Some imported messages are unreadable. Searches by key will not find them.");
-        return messages;
-      }
-      this.readRetries += 1;
+      if (!hasUnreadable(context, offsets, messages)) return messages;
       yield* pause(context.clock, second);
       yield* this.keepPace();
     }
+    throw new LogError(
+      "unavailable",
+      "an imported message is unreadable: copy its file from another broker of the group",
+    );
   }
 
   /** Lets other work run, and waits while the index is behind with its writes. */

@@ -71,10 +71,15 @@ export function importMaster(
   return {
     snapshot: [...{ [Symbol.iterator]: () => state.snapshot() }],
     groups: new Map(config.groupSettings.map(({ name, settings }) => [name, settings])),
-    logOn: (clock, expired) => ({
-      end: master.end,
-      read: (at, done) => clock.soon(() => done(at < expired() ? undefined : master.messages.get(at))),
-      retainedFrom,
-    }),
+    logOn: (clock, expired) => {
+      // In half of the runs, each process fails to read the later messages once.
+      const failing = new Set(isTorn ? offsets.filter((at) => at >= middle) : []);
+      return {
+        end: master.end,
+        read: (at, done) =>
+          clock.soon(() => done(failing.delete(at) || at < expired() ? undefined : master.messages.get(at))),
+        retainedFrom,
+      };
+    },
   };
 }
