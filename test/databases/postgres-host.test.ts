@@ -351,18 +351,13 @@ describe("a PostgreSQL host @slow", function () {
       });
       let pids: number[] = [];
       try {
-        await retry(
-          "the endless statement",
-          async () => {
-            const read = (file) =>
-              fs.readFileSync(`${TMPDIR}/${fs.readdirSync(TMPDIR)[0]}/0/${file}`, "utf8");
-            pids = [...read("pids").split(" "), read("postmaster.pid")].map((text) =>
-              Number.parseInt(text, 10),
-            );
-            expect(pids.length).to.be.above(4);
-          },
-          120_000,
-        );
+        await retry("the endless statement", async () => {
+          const read = (file) => fs.readFileSync(`${TMPDIR}/${fs.readdirSync(TMPDIR)[0]}/0/${file}`, "utf8");
+          pids = [...read("pids").split(" "), read("postmaster.pid")].map((text) =>
+            Number.parseInt(text, 10),
+          );
+          expect(pids.length).to.be.above(4);
+        });
       } finally {
         process.kill(signal === "SIGUSR2" ? test.pid : -test.pid, signal);
       }

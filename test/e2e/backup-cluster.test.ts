@@ -9,8 +9,7 @@ import { commandsOf } from "./support/documents.ts";
 import { quorumlog } from "./support/run.ts";
 import { singleServers } from "./support/servers.ts";
 
-describe("e2e: the restore of a whole cluster, as in docs/operate/backup.md", function () {
-  this.timeout(300_000);
+describe("e2e: the restore of a whole cluster, as in docs/operate/backup.md", () => {
   let processes: Processes;
   let log: Awaited<ReturnType<typeof testCluster>>;
   after(() => Promise.all([processes.dispose(), log.dispose()]));

@@ -6,8 +6,7 @@ import { expect } from "chai";
 import { eventually, program, type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog, run } from "./support/run.ts";
 
-describe("e2e: how current the backup of a Raft group is", function () {
-  this.timeout(90_000);
+describe("e2e: how current the backup of a Raft group is", () => {
   let cluster: TestCluster;
   let client: ReturnType<TestCluster["client"]>;
   let root: string;
@@ -123,17 +122,12 @@ describe("e2e: how current the backup of a Raft group is", function () {
     await client.removeMember("n2");
     for (const server of cluster.nodes.slice(0, 2)) await server.kill().then(() => server.start());
     cluster.nodes[2].spawn();
-    await eventually(
-      "n2's start",
-      () => client.status("n2", { timeoutMs: 1_000 }).catch(() => undefined),
-      60_000,
-    );
+    await eventually("n2's start", () => client.status("n2", { timeoutMs: 1_000 }).catch(() => undefined));
     expect((await backUp(2, "unaware", "--timeout", "5s")).stderr).to.contain("not-a-member");
   });
 });
 
-describe("e2e: backups to a mount without sockets, whose renames replace no file", function () {
-  this.timeout(120_000);
+describe("e2e: backups to a mount without sockets, whose renames replace no file", () => {
   let cluster: TestCluster;
   let share: string;
   const preload = fileURLToPath(new URL("./support/mount.cjs", import.meta.url));

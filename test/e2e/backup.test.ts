@@ -47,8 +47,7 @@ const startBookie = (cluster: SecureCluster, name: string) =>
     `java.security.auth.login.config=${cluster.login.client}`,
   );
 
-describe("e2e: backup and restore of streams and ledgers, with TLS and ACLs", function () {
-  this.timeout(30_000);
+describe("e2e: backup and restore of streams and ledgers, with TLS and ACLs", () => {
   let source: SecureCluster;
   let target: SecureCluster;
   let backup: string;

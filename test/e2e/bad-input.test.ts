@@ -29,8 +29,7 @@ function throwAt(port: number, bytes: Buffer): Promise<void> {
   });
 }
 
-describe("e2e: bad input", function () {
-  this.timeout(60_000);
+describe("e2e: bad input", () => {
   let cluster: TestCluster;
   const load = new Load();
 
@@ -46,7 +45,7 @@ describe("e2e: bad input", function () {
     ]);
     await cluster.startAll();
     load.append(cluster.client(), 4, 4_096);
-    await eventually("a few segments", async () => (load.history.acked > 900 ? true : undefined), 20_000);
+    await eventually("a few segments", async () => (load.history.acked > 900 ? true : undefined));
     load.restMs = 20;
   });
   after(() => cluster.dispose());
@@ -207,14 +206,10 @@ describe("e2e: bad input", function () {
     }
     fs.writeFileSync(file, bytes);
     await node.start();
-    await eventually(
-      "the node mended and ready",
-      async () => {
-        const answer = await fetch(`http://127.0.0.1:${node.httpPort}/readyz`);
-        return answer.status === 200 ? true : undefined;
-      },
-      15_000,
-    );
+    await eventually("the node mended and ready", async () => {
+      const answer = await fetch(`http://127.0.0.1:${node.httpPort}/readyz`);
+      return answer.status === 200 ? true : undefined;
+    });
     expect(fs.readFileSync(node.logFile, "utf8")).to.match(/records \d+ to \d+: mended/);
     await load.stop();
     await cluster.convergedCrc(client);

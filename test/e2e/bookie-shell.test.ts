@@ -10,8 +10,7 @@ import { type StreamCluster, startStreamCluster } from "#harness/servers/stream-
 const pulsar = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
 const settings = ["zkTimeout=2000", "openLedgerRereplicationGracePeriod=0"];
 
-describe("e2e: planned work with the bookie shell", function () {
-  this.timeout(120_000);
+describe("e2e: planned work with the bookie shell", () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-bkshell-"));
   let servers: StreamCluster;
   let client: LedgerClient;
@@ -65,7 +64,7 @@ describe("e2e: planned work with the bookie shell", function () {
     await Promise.all([named.kill(), servers.startBookie(settings)]);
     const isDown = async () =>
       expect((await json("bookieinfo")).at(-1)).to.include({ bookie: "rack1-b", state: "down" });
-    await retry("the bookie is still registered", isDown, 60_000);
+    await retry("the bookie is still registered", isDown);
     expect(await json("listunderreplicated")).to.deep.equal([
       { ledgerId, bookies: ["rack1-b"], reason: "bookie rack1-b is not registered" },
     ]);

@@ -25,8 +25,7 @@ for (let number = 0; ; number++) {
   console.log(number);
 }`;
 
-describe("e2e: docs/develop/bullmq.md", function () {
-  this.timeout(300_000);
+describe("e2e: docs/develop/bullmq.md", () => {
   let processes: Processes;
 
   beforeEach(() => {
@@ -79,16 +78,12 @@ describe("e2e: docs/develop/bullmq.md", function () {
 
     // Enough traffic for the log to delete the reminder's first entry.
     await queue.drain();
-    await retry(
-      "the log's retention",
-      async () => {
-        for (let count = 0; count < 16; count++)
-          await (await queue.add("large", "x".repeat(3 * 2 ** 20))).remove();
-        if ((await first.metric("quorumlog_first_index")) < acknowledged)
-          throw new Error("nothing is deleted yet");
-      },
-      120_000,
-    );
+    await retry("the log's retention", async () => {
+      for (let count = 0; count < 16; count++)
+        await (await queue.add("large", "x".repeat(3 * 2 ** 20))).remove();
+      if ((await first.metric("quorumlog_first_index")) < acknowledged)
+        throw new Error("nothing is deleted yet");
+    });
     await queue.addBulk(stored.map((data) => ({ name: "job", data })));
     const others = [];
     for (const n of [1, 2]) {

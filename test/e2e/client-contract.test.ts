@@ -23,8 +23,7 @@ const faultOf = (call: Promise<unknown>): Promise<string> =>
     ({ code, retry }) => `${code} ${retry}`,
   );
 
-describe("e2e: the three clients", function () {
-  this.timeout(60_000);
+describe("e2e: the three clients", () => {
   let root = "";
   let servers: SingleServers;
   let log: TestCluster;

@@ -4,8 +4,7 @@ import type { LogError } from "#core/base/errors";
 import { LogClient } from "#prod/clients/log/log-client";
 import { type TestCluster, testCluster } from "./support/cluster.ts";
 
-describe("e2e: more clients than connectionsMax", function () {
-  this.timeout(40_000);
+describe("e2e: more clients than connectionsMax", () => {
   let cluster: TestCluster;
   before(async () => {
     // A limit of one: peers need more connections, and must be exempt.

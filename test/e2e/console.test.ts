@@ -26,8 +26,7 @@ const html = '<img src=x onerror="document.title=1"><b>bold</b>';
 /** A name has no slash, and a stream's has no angle bracket or space. */
 const [znodeName, streamName] = ["<img src=x onerror=alert(1)>", `"onclick='alert(1)'&amp;#?`];
 
-describe("e2e: the console of quorumlog dev, in a browser", function () {
-  this.timeout(240_000);
+describe("e2e: the console of quorumlog dev, in a browser", () => {
   let data = "";
   let dev: Process | undefined;
   let ready: Ready;

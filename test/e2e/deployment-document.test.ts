@@ -4,8 +4,7 @@ import { projectRoot } from "../support/sources.ts";
 import { commandsOf } from "./support/documents.ts";
 import { guideShell } from "./support/guide-shell.ts";
 
-describe("e2e: docs/operate/separate-servers.md", function () {
-  this.timeout(180_000);
+describe("e2e: docs/operate/separate-servers.md", () => {
   const { shell } = guideShell();
 
   it("sets up both clusters, and reads back what it wrote", async () => {

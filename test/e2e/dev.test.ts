@@ -11,8 +11,7 @@ import { hasExited } from "#prod/platform/process/platform";
 import type { Ready } from "./support/dev.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
-describe("e2e: quorumlog dev and the client commands", function () {
-  this.timeout(180_000);
+describe("e2e: quorumlog dev and the client commands", () => {
   let [data, base] = ["", 0];
   let dev: Process;
   let ready: Ready;

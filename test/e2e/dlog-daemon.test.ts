@@ -7,8 +7,7 @@ import { freePorts } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { type Run, run } from "./support/run.ts";
 
-describe("e2e: bin/dlog-daemon.sh", function () {
-  this.timeout(60_000);
+describe("e2e: bin/dlog-daemon.sh", () => {
   let work: string;
   beforeEach(() => {
     work = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-dlog-"));

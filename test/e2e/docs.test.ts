@@ -117,8 +117,7 @@ const unsynced = /^FAILED .*something is not synced$/m;
 
 const needsNodes = /\b(bin\/quorumlog log|curl|kill)\b/;
 
-describe("e2e: the documents", function () {
-  this.timeout(120_000);
+describe("e2e: the documents", () => {
   /** Run by readme.test.ts. */
   const ofReadme = new Set(["README.md", "docs/start/tour.md"].flatMap(commandsOf).map(({ text }) => text));
   // `npm run check` tests one document at a time.

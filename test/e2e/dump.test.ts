@@ -5,8 +5,7 @@ import { EventClient } from "#prod/clients/events/event-client";
 import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 
-describe("e2e: quorumlog dump", function () {
-  this.timeout(90_000);
+describe("e2e: quorumlog dump", () => {
   let cluster: TestCluster;
   before(async () => {
     cluster = await testCluster(3);

@@ -14,8 +14,7 @@ import { programsOf } from "./support/documents.ts";
 import { run } from "./support/run.ts";
 import { runProgram } from "./support/terminal.ts";
 
-describe("e2e: docs/develop/events.md and --program", function () {
-  this.timeout(180_000);
+describe("e2e: docs/develop/events.md and --program", () => {
   let processes: Processes;
 
   beforeEach(() => {

@@ -11,8 +11,7 @@ import { quorumlog, type Run, run } from "./support/run.ts";
 const full = "/dev/full";
 const small = ["sim", "--seed", "1", "--scenario", "failover", "--duration", "2s"];
 
-describe("e2e: output that cannot be written", function () {
-  this.timeout(40_000);
+describe("e2e: output that cannot be written", () => {
   let cluster: TestCluster;
 
   before(async function () {

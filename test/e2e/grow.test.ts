@@ -9,8 +9,7 @@ import { promised } from "#prod/platform/process/promised";
 import { withMetadata } from "#prod/servers/bookie/cluster-tools";
 import { freePorts } from "../support/free-ports.ts";
 
-describe("e2e: a single server that is replaced by another", function () {
-  this.timeout(180_000);
+describe("e2e: a single server that is replaced by another", () => {
   let processes: Processes;
   beforeEach(() => {
     processes = Processes.temporary("grow");
@@ -37,7 +36,7 @@ describe("e2e: a single server that is replaced by another", function () {
     const [client, admin] = [0, 1].map(() => closing(new LogClient({ peers: `n0-${first.address}` })));
     const { index } = await client.append("before");
     await admin.addMember("n1", second.address);
-    await retry("n0 is not removed", () => admin.removeMember("n0"), 60_000);
+    await retry("n0 is not removed", () => admin.removeMember("n0"));
     await first.kill();
     expect((await client.append("after")).index).to.be.greaterThan(index);
   });
@@ -59,22 +58,18 @@ describe("e2e: a single server that is replaced by another", function () {
     await first.start();
     const bothConnected = (server) => async () =>
       expect(await server.metric("quorumlog_metadata_connections")).to.equal(2);
-    await retry("the clients do not reconnect", bothConnected(first), 60_000);
+    await retry("the clients do not reconnect", bothConnected(first));
     const admin = closing(new LogClient({ peers, group: "metadata" }));
     await admin.addMember("zk2", added);
     const listed = async (metadata) =>
       Buffer.from((await promised((done) => metadata.get(serversPath, done))).data).toString();
     await withMetadata({ zkServers: first.address, zkTimeoutMs: 30_000 }, (metadata) =>
-      retry(
-        "zk2 is not listed",
-        async () => expect(await listed(metadata)).to.contain(second.address),
-        60_000,
-      ),
+      retry("zk2 is not listed", async () => expect(await listed(metadata)).to.contain(second.address)),
     );
-    await retry("zk1 is not removed", () => admin.removeMember("zk1"), 60_000);
+    await retry("zk1 is not removed", () => admin.removeMember("zk1"));
     await first.stop();
 
-    await retry("the clients do not follow", bothConnected(second), 60_000);
+    await retry("the clients do not follow", bothConnected(second));
     const entries = [];
     for await (const { data } of (await client.open(ledger.ledgerId, { recover: true })).read())
       entries.push(Buffer.from(data).toString());

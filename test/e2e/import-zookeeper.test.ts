@@ -14,8 +14,7 @@ const seen = JSON.parse(fs.readFileSync(path.join(source, "client.json"), "utf8"
 const importing = ["import", "zookeeper", "--from", source];
 const session = { sessionId: BigInt(seen.session), passwd: Buffer.from(seen.password, "hex") };
 
-describe("e2e: quorumlog import zookeeper", function () {
-  this.timeout(120_000);
+describe("e2e: quorumlog import zookeeper", () => {
   let ensemble: TestEnsemble;
   before(async () => {
     ensemble = await testEnsemble(3, [superLine]);

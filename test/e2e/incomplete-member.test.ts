@@ -34,8 +34,7 @@ async function dropEntriesBeforeLatestSnapshot({ data }: Server): Promise<void> 
 const snapshotsOf = ({ data }: Server) =>
   fs.readdirSync(data, { recursive: true }).filter((name) => /snapshot-\d+$/.test(name));
 
-describe("e2e: members that lack retained entries", function () {
-  this.timeout(120_000);
+describe("e2e: members that lack retained entries", () => {
   let cluster: TestCluster;
   let retained: number[];
   const at = (name: string): string => path.join(cluster.root, name);
@@ -43,7 +42,7 @@ describe("e2e: members that lack retained entries", function () {
   const problems = async (): Promise<string[]> =>
     JSON.parse((await quorumlog(["status", ...addresses(), "--json"])).stdout.toString()).problems;
   const until = (what: string, holds: () => Promise<boolean>) =>
-    eventually(what, async () => (await holds()) || undefined, 40_000);
+    eventually(what, async () => (await holds()) || undefined);
   const backUp = (node: Server, to: string, ...more: string[]) =>
     quorumlog(["backup", "--data", node.data, "--to", at(to), ...more]);
   const indexesIn = async (data: string): Promise<number[]> => {

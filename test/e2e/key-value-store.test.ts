@@ -6,8 +6,7 @@ import { expect } from "chai";
 import { projectRoot } from "../support/sources.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 
-describe("the example of a replicated program", function () {
-  this.timeout(120_000);
+describe("the example of a replicated program", () => {
   const sim = (scenario: string, seeds: string, ...more: readonly string[]): Promise<Run> => {
     const file = `dist/examples/${scenario}.js`;
     const args = ["--scenario", file, "--seeds", seeds, "--duration", "5s", "--json", ...more];

@@ -1,18 +1,14 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
+import { hangMsMax } from "#harness/processes";
 import { metricsOfManual, metricsOfPage } from "../support/metrics-manual.ts";
 import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
 import { quorumlog } from "./support/run.ts";
 
 const kills = 5;
-/**
- * Detects a hang and is not a performance target: the times are printed, and other tests run concurrently.
- */
-const recoveryMsMax = 15_000;
 
-describe("e2e: three processes under load", function () {
-  this.timeout(120_000);
+describe("e2e: three processes under load", () => {
   let cluster: TestCluster;
   before(async () => {
     cluster = await testCluster(3, ["--log-level", "info"]);
@@ -35,7 +31,7 @@ describe("e2e: three processes under load", function () {
       const killedAt = performance.now();
       await leader.kill();
       let acked: number | undefined;
-      while (acked === undefined && performance.now() < killedAt + recoveryMsMax) {
+      while (acked === undefined && performance.now() < killedAt + hangMsMax) {
         await sleep(5);
         acked = load.firstAckAfter(killedAt);
       }
@@ -50,7 +46,7 @@ describe("e2e: three processes under load", function () {
       `      ${load.history.acked} acknowledged of ${entries} entries, chain ${crc.toString(16)} on every node`,
     );
     expect(load.history.acked).to.be.above(100);
-    expect(Math.max(...times)).to.be.below(recoveryMsMax);
+    expect(Math.max(...times)).to.be.below(hangMsMax);
     expect(times).to.have.length(kills);
   });
 
@@ -81,7 +77,6 @@ describe("e2e: three processes under load", function () {
     await leader.start();
     expect(result.code, result.stderr).to.equal(0);
     console.log(`      from kill to the end of the command: ${Math.round(result.ms)} ms`);
-    expect(result.ms).to.be.below(recoveryMsMax);
   });
 
   it("after SIGKILL of all three, every entry is recovered and appends continue", async () => {

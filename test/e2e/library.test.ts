@@ -55,8 +55,7 @@ const unary = (stub: LogStub, method: "Append" | "Get" | "ReadIndex" | "Status",
     stub[method](request, (error, value) => (error === null ? resolve(value) : reject(error)));
   });
 
-describe("e2e: the library and the service", function () {
-  this.timeout(40_000);
+describe("e2e: the library and the service", () => {
   let cluster: TestCluster;
   let client: LogClient;
   before(async () => {

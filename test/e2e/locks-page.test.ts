@@ -8,8 +8,7 @@ import { startCluster } from "#prod/testing/start-cluster";
 import { projectRoot } from "../support/sources.ts";
 import { programsOf } from "./support/documents.ts";
 
-describe("e2e: docs/develop/locks.md", function () {
-  this.timeout(120_000);
+describe("e2e: docs/develop/locks.md", () => {
   const [election, task, ...others] = programsOf("docs/develop/locks.md");
   let processes: Processes;
   let cluster: Awaited<ReturnType<typeof startCluster>>;
@@ -37,7 +36,7 @@ describe("e2e: docs/develop/locks.md", function () {
     return running;
   }
   const tokenOf = (running: { output: string }): Promise<bigint> =>
-    retry("a token", async () => BigInt(/^leading with token (\d+)\n/.exec(running.output)[1]), 60_000);
+    retry("a token", async () => BigInt(/^leading with token (\d+)\n/.exec(running.output)[1]));
 
   it("starts with a leader election of at most nine lines, in which a successor gets a higher token", async () => {
     expect(election.text.split("\n")).to.have.length.at.most(9);
@@ -45,7 +44,7 @@ describe("e2e: docs/develop/locks.md", function () {
     const leader = start(election);
     const first = await tokenOf(leader);
     const follower = start(election);
-    await retry("three steps", async () => expect(leader.output.split("\n")).to.have.length.above(3), 60_000);
+    await retry("three steps", async () => expect(leader.output.split("\n")).to.have.length.above(3));
     expect(follower.output).to.equal("");
     leader.child.kill("SIGKILL");
     await cluster.crash(await cluster.leader("metadata"));

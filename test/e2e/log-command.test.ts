@@ -13,8 +13,7 @@ interface Status {
   readonly nodes: readonly Record<string, unknown>[];
 }
 
-describe("e2e: quorumlog log", function () {
-  this.timeout(40_000);
+describe("e2e: quorumlog log", () => {
   let cluster: TestCluster;
   const log = (args: readonly string[], input?: string | Uint8Array): Promise<Run> =>
     quorumlog(["log", ...args], {
@@ -121,9 +120,7 @@ describe("e2e: quorumlog log", function () {
     }
   });
 
-  it("has an exit code for each kind of failure, and suggests what to do", async function () {
-    // Each case starts a process.
-    this.timeout(90_000);
+  it("has an exit code for each kind of failure, and suggests what to do", async () => {
     const cases: readonly [code: number, args: readonly string[], told: RegExp][] = [
       [64, ["apend"], /did you mean append\?/i],
       [64, ["append"], /exactly one of --data TEXT, --file PATH and -/],
@@ -228,8 +225,7 @@ describe("e2e: quorumlog log", function () {
     expect(failed.stderr).to.match(new RegExp(`transfer-failed[\\s\\S]*${still?.id} does not respond`));
   });
 
-  it("an append that loses its quorum exits with 75 and reports that the outcome is unknown", async function () {
-    this.timeout(40_000);
+  it("an append that loses its quorum exits with 75 and reports that the outcome is unknown", async () => {
     const leader = await cluster.leader(cluster.client());
     const only = `${leader.id}-127.0.0.1:${leader.port}`;
     const args = [program, "log", "append", "-", "--timeout", "3s", "--peers", only];

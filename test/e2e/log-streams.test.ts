@@ -11,8 +11,7 @@ interface Loaded {
   readonly last: number | null;
 }
 
-describe("e2e: many entries on the command line", function () {
-  this.timeout(40_000);
+describe("e2e: many entries on the command line", () => {
   let cluster: TestCluster;
   const texts = Array.from({ length: 600 }, (_, at) => `entry ${at}`);
   const bytes = Uint8Array.of(0xff, 0xfe, 0);

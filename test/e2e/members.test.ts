@@ -11,8 +11,7 @@ interface Members {
   readonly members: readonly { readonly id: string; readonly vote: boolean; readonly directory: string }[];
 }
 
-describe("e2e: membership changes", function () {
-  this.timeout(120_000);
+describe("e2e: membership changes", () => {
   let cluster: TestCluster;
   let client: LogClient;
   const texts: string[] = [];
@@ -39,15 +38,11 @@ describe("e2e: membership changes", function () {
 
   /** Waits until these nodes are voters, none of them with the lost directory id. */
   function votes(ids: readonly string[], lost = ""): Promise<true> {
-    return eventually(
-      `votes of ${ids.join(", ")}`,
-      async () => {
-        const seen = await client.members();
-        const voters = seen.filter(({ directory, answers }) => directory === answers && directory !== lost);
-        return voters.map(({ node }) => node).join() === ids.join() || undefined;
-      },
-      60_000,
-    );
+    return eventually(`votes of ${ids.join(", ")}`, async () => {
+      const seen = await client.members();
+      const voters = seen.filter(({ directory, answers }) => directory === answers && directory !== lost);
+      return voters.map(({ node }) => node).join() === ids.join() || undefined;
+    });
   }
 
   async function expectAll(reader: LogClient): Promise<void> {

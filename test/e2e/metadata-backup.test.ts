@@ -11,8 +11,7 @@ import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { quorumlog } from "./support/run.ts";
 import { call, connected } from "./support/zookeeper.ts";
 
-describe("e2e: a backup of a metadata server", function () {
-  this.timeout(60_000);
+describe("e2e: a backup of a metadata server", () => {
   let ensemble: TestEnsemble;
   before(async () => {
     ensemble = await testEnsemble(1);
@@ -72,8 +71,7 @@ describe("e2e: a backup of a metadata server", function () {
   });
 });
 
-describe("e2e: a metadata server that lost its disk", function () {
-  this.timeout(120_000);
+describe("e2e: a metadata server that lost its disk", () => {
   let ensemble: TestEnsemble;
   before(async () => {
     ensemble = await testEnsemble(3);

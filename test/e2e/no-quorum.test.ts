@@ -3,8 +3,7 @@ import { LogError } from "#core/base/errors";
 import { type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
-describe("e2e: one node of three", function () {
-  this.timeout(40_000);
+describe("e2e: one node of three", () => {
   let cluster: TestCluster;
   const log = (...args: readonly string[]): Promise<Run> =>
     quorumlog(["log", ...args], { env: { QUORUMLOG_PEERS: cluster.peers } });

@@ -12,14 +12,10 @@ import { projectRoot } from "../support/sources.ts";
 import { eventually } from "./support/cluster.ts";
 import { run } from "./support/run.ts";
 
-const waitMsMax = 90_000;
-
-describe("e2e: the example of orders", function () {
-  this.timeout(240_000);
-
+describe("e2e: the example of orders", () => {
   it("passes its own test", async () => {
     const args = ["--test", "--test-reporter=tap", "dist/examples/orders/test.js"];
-    const { code, stdout } = await run(process.execPath, args, { cwd: projectRoot, timeoutMs: waitMsMax });
+    const { code, stdout } = await run(process.execPath, args, { cwd: projectRoot });
     expect(stdout.toString()).to.match(/^# pass 1$/m);
     expect(code).to.equal(0);
   });
@@ -56,11 +52,9 @@ describe("e2e: the example of orders", function () {
       const customer = async (name: string, payWithinMs: number) => {
         for (let n = 0; isOpen && !stop.signal.aborted; n++) {
           const order = `${name}-${n}`;
-          await retry("an order", () => shops[n % 2].place(order, payWithinMs), waitMsMax);
+          await retry("an order", () => shops[n % 2].place(order, payWithinMs));
           // Both shops get the payment, as after a double click.
-          const paid = await Promise.all(
-            shops.map((shop) => retry("a payment", () => shop.pay(order), waitMsMax)),
-          );
+          const paid = await Promise.all(shops.map((shop) => retry("a payment", () => shop.pay(order))));
           expect(paid[0], order).to.equal(paid[1]);
           promised.set(order, paid[0] ? ["placed", "paid", "shipped"] : ["placed", "expired"]);
         }
@@ -72,12 +66,12 @@ describe("e2e: the example of orders", function () {
       promised.set("unpaid", ["placed", "expired"]);
       const shipMore = () => {
         const wanted = parcels.size + 20;
-        const more = eventually("more parcels", async () => parcels.size >= wanted || undefined, waitMsMax);
+        const more = eventually("more parcels", async () => parcels.size >= wanted || undefined);
         return Promise.race([more, ...running]);
       };
       for (const leaderOf of [log.leader, () => metadataLeader(metadata), brokers.leader]) {
         await shipMore();
-        await (await retry("a leader", leaderOf, waitMsMax)).kill();
+        await (await retry("a leader", leaderOf)).kill();
       }
       await shipMore();
       isOpen = false;
@@ -87,7 +81,7 @@ describe("e2e: the example of orders", function () {
       const projected = ({ orders }) =>
         Object.fromEntries([...orders].map(([order, { type }]) => [order, type]));
       for (const shop of shops)
-        await retry("the projection", async () => expect(projected(shop)).to.deep.equal(statuses), waitMsMax);
+        await retry("the projection", async () => expect(projected(shop)).to.deep.equal(statuses));
       await using events = new EventClient({ peers: log.peers });
       const stored = new Map<string, string[]>();
       for await (const {

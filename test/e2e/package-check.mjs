@@ -12,7 +12,7 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..")
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-package-"));
 const basePort = await freeBase();
 const peers = [0, 1, 2].map((at) => `n${at}-127.0.0.1:${basePort + at}`).join(";");
-const startMsMax = 20_000;
+const startMsMax = 120_000;
 const sessionMsMax = 600_000;
 const unpackedBytesMax = 13_000_000;
 const nobody = 65_534;
@@ -291,7 +291,7 @@ async function checkBullMq() {
   const child = spawn(process.execPath, ["main.js"], { cwd, env, stdio: ["ignore", "ignore", "inherit"] });
   const exited = new Promise((resolve) => child.once("exit", resolve));
   const until = async (route, options, isDone) => {
-    for (const end = Date.now() + 3 * startMsMax; Date.now() < end; await sleep(100)) {
+    for (const end = Date.now() + startMsMax; Date.now() < end; await sleep(100)) {
       const response = await fetch(`http://127.0.0.1:${basePort}${route}`, options).catch(() => undefined);
       const text = response?.ok ? await response.text() : "";
       if (isDone(text)) return;

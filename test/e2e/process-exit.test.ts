@@ -3,10 +3,12 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
+import { hangMsMax } from "#harness/processes";
 import { freePort } from "../support/free-ports.ts";
 import { skipLoudly } from "../support/skip.ts";
-import { eventually, program, sleep } from "./support/cluster.ts";
+import { eventually, program } from "./support/cluster.ts";
 import { quorumlog, run } from "./support/run.ts";
 import { freeBase } from "./support/terminal.ts";
 
@@ -46,9 +48,7 @@ else process.once("SIGTERM", () => {
 });
 syncBuiltinESMExports();`;
 
-describe("e2e: process exit", function () {
-  this.timeout(40_000);
-
+describe("e2e: process exit", () => {
   it("an internal error has its own exit code", async () => {
     const cases: readonly [code: number, args: readonly string[]][] = [
       [70, ["log", "append", "--data", "x", "--peers", "n0-127.0.0.1:1"]],
@@ -71,11 +71,7 @@ describe("e2e: process exit", function () {
     child.stdout.on("data", (bytes: Buffer) => {
       output += bytes.toString();
     });
-    await eventually(
-      "three nodes",
-      async () => (output.includes("What to type next") ? true : undefined),
-      20_000,
-    );
+    await eventually("three nodes", async () => (output.includes("What to type next") ? true : undefined));
     child.stdout.destroy();
     child.stderr.destroy();
     const pids = [...output.matchAll(/^n\d +\w+ +(\d+)/gm)].map(([, pid]) => Number(pid));
@@ -109,11 +105,14 @@ describe("e2e: process exit", function () {
     try {
       const there = (): boolean =>
         from === "stop" ? output.includes('"started"') : fs.existsSync(`${pipe}.hangs`);
-      await eventually("a node to be stopped", async () => there() || undefined);
+      await eventually("the start of the node", async () => {
+        if (child.exitCode !== null) throw new Error(`exited with ${child.exitCode}: ${output}`);
+        return there() || undefined;
+      });
       const { pid = 0 } = child;
       const inner = () => Number(fs.readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));
       process.kill(before.length === 0 ? pid : inner(), "SIGTERM");
-      const how = await Promise.race([exit, sleep(8_000)]);
+      const how = await Promise.race([exit, sleep(hangMsMax, "no exit", { ref: false })]);
       return { how, said: output };
     } finally {
       child.kill("SIGKILL");

@@ -7,8 +7,7 @@ import { Load } from "./support/load.ts";
 const readers = 8;
 const tails = 64;
 
-describe("e2e: clients that pipeline their reads", function () {
-  this.timeout(120_000);
+describe("e2e: clients that pipeline their reads", () => {
   let cluster: TestCluster;
 
   before(async () => {
@@ -31,10 +30,8 @@ describe("e2e: clients that pipeline their reads", function () {
       one.send(...Array.from({ length: tails }, () => ({ type: "tail" as const, ...question })));
     const acked = load.history.acked;
     // The hello is answered too.
-    await eventually(
-      "every answer",
-      async () => (clients.every(({ answers }) => answers === tails + 1) ? true : undefined),
-      60_000,
+    await eventually("every answer", async () =>
+      clients.every(({ answers }) => answers === tails + 1) ? true : undefined,
     );
     await eventually("an append", async () => (load.history.acked > acked ? true : undefined));
     expect(clients.filter(({ ended }) => ended)).to.have.length(0);

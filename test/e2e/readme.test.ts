@@ -27,8 +27,7 @@ const shows: readonly (readonly [command: string, pattern: RegExp])[] = [
   ["npm run sim -- --seed 7 --scenario partition --nodes 5 --trace trace.ndjson", /PASS/],
 ];
 
-describe("e2e: the README and the tour", function () {
-  this.timeout(120_000);
+describe("e2e: the README and the tour", () => {
   const commands = commandsOf("docs/start/tour.md");
   let terminal: Terminal;
   before(async () => {

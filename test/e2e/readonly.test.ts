@@ -12,8 +12,7 @@ interface Row {
   readonly readOnly: boolean;
 }
 
-describe("e2e: read-only nodes", function () {
-  this.timeout(60_000);
+describe("e2e: read-only nodes", () => {
   let cluster: TestCluster;
   let client: LogClient;
   const log = (...args: readonly string[]): Promise<Run> =>

@@ -26,8 +26,7 @@ const smallSegments = [
   ...["--uncommitted-bytes-max", "524288"],
 ];
 
-describe("e2e: a backup of a log whose oldest entries were deleted", function () {
-  this.timeout(60_000);
+describe("e2e: a backup of a log whose oldest entries were deleted", () => {
   let cluster: TestCluster;
   before(async () => {
     cluster = await testCluster(1, smallSegments);
@@ -63,8 +62,7 @@ describe("e2e: a backup of a log whose oldest entries were deleted", function ()
   });
 });
 
-describe("e2e: recovery of a corrupt log", function () {
-  this.timeout(60_000);
+describe("e2e: recovery of a corrupt log", () => {
   let cluster: TestCluster;
   before(async () => {
     cluster = await testCluster(1);
@@ -106,8 +104,7 @@ describe("e2e: recovery of a corrupt log", function () {
   });
 });
 
-describe("e2e: quorumlog recover", function () {
-  this.timeout(60_000);
+describe("e2e: quorumlog recover", () => {
   let cluster: TestCluster;
   beforeEach(async () => {
     cluster = await testCluster(3);

@@ -12,8 +12,7 @@ const smallSegments = [
   ...["--uncommitted-bytes-max", "524288"],
 ];
 
-describe("e2e: a log whose oldest entries are deleted", function () {
-  this.timeout(60_000);
+describe("e2e: a log whose oldest entries are deleted", () => {
   let cluster: TestCluster;
   before(async () => {
     cluster = await testCluster(3, smallSegments);

@@ -10,9 +10,7 @@ import { freeBase } from "./support/terminal.ts";
 const signals = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 const textOf = (file: string): string => (fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "");
 
-describe("e2e: a log rotation signal", function () {
-  this.timeout(40_000);
-
+describe("e2e: a log rotation signal", () => {
   it("does not terminate a node that logs to standard error, or open a debugger port", async () => {
     const cluster = await testCluster(1);
     try {
@@ -46,7 +44,7 @@ describe("e2e: a log rotation signal", function () {
     const logs = ["n0", "n1", "n2"].map((node) => path.join(directory, `${node}.log`));
     try {
       const started = async (): Promise<true | undefined> => said.includes("What to type next") || undefined;
-      await eventually("three nodes", started, 20_000);
+      await eventually("three nodes", started);
       const [first = 0] = [...said.matchAll(/^n0 +\w+ +(\d+)/gm)].map(([, pid]) => Number(pid));
       for (const [pid, expected] of [
         [child.pid as number, logs],

@@ -8,9 +8,7 @@ import { makeCredentials } from "#prod/platform/tls/credentials";
 import { authoriseByRole, loadConfig, makeLogger, QuorumServer } from "#prod/server-exports";
 import { freePorts } from "../support/free-ports.ts";
 
-describe("e2e: a node embedded in a program", function () {
-  this.timeout(30_000);
-
+describe("e2e: a node embedded in a program", () => {
   it("returns each outcome of a batch in a buffer of its own", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-embed-"));
     const [port, httpPort] = await freePorts(2);

@@ -12,7 +12,6 @@ import { projectRoot } from "../support/sources.ts";
 import { eventually } from "./support/cluster.ts";
 import { run } from "./support/run.ts";
 
-const msMax = 60_000;
 const program = (name: string): string => path.join(projectRoot, `dist/cli/${name}.js`);
 
 /** A server process with an HTTP port. */
@@ -46,9 +45,7 @@ class Server {
       last = await this.page("/readyz");
       return holds(last) || undefined;
     };
-    await eventually(what, look, msMax).catch((error) =>
-      expect.fail(`${error.message}\n${last}\n${this.log}`),
-    );
+    await eventually(what, look).catch((error) => expect.fail(`${error.message}\n${last}\n${this.log}`));
   }
 
   ready = () => this.until("ready", (page) => page === '200\n{"ready":true,"reasons":[]}\n');
@@ -71,8 +68,7 @@ class Server {
 }
 
 /** The tests of each group follow one deployment, which starts its services in the wrong order. */
-describe("e2e: the behaviour that all services share", function () {
-  this.timeout(2 * msMax);
+describe("e2e: the behaviour that all services share", () => {
   const work = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-services-"));
   const running: Server[] = [];
   const start = (...args: ConstructorParameters<typeof Server>): Server => {

@@ -7,8 +7,7 @@ const addressOf = (n: number): string => `10.9.0.100:${40_911 + n}`;
 const peerOf = (n: number): string => `n${n}-${addressOf(n)}`;
 const all = `'${[0, 1, 2].map(peerOf).join(";")}'`;
 
-describe("e2e: a group whose first member lists only itself", function () {
-  this.timeout(200_000);
+describe("e2e: a group whose first member lists only itself", () => {
   let machine: Containers;
   const type = (command: string): Promise<string> => machine.type(command);
   const serve = (n: number, flags: string): Promise<string> =>

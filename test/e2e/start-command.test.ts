@@ -19,8 +19,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-describe("e2e: quorumlog start", function () {
-  this.timeout(40_000);
+describe("e2e: quorumlog start", () => {
   const usableMs: number[] = [];
   let directory: string;
   let child: ChildProcess | undefined;
@@ -59,14 +58,10 @@ describe("e2e: quorumlog start", function () {
     started.stderr.on("data", (bytes: Buffer) => {
       errorOutput += bytes.toString();
     });
-    await eventually(
-      "the table of three nodes",
-      async () => {
-        if (started.exitCode !== null) throw new Error(`ended with ${started.exitCode}: ${errorOutput}`);
-        return output.includes("What to type next") ? true : undefined;
-      },
-      15_000,
-    );
+    await eventually("the table of three nodes", async () => {
+      if (started.exitCode !== null) throw new Error(`ended with ${started.exitCode}: ${errorOutput}`);
+      return output.includes("What to type next") ? true : undefined;
+    });
     usableMs.push(Math.round(performance.now() - begun));
     pids = [...output.matchAll(/^n\d +\w+ +(\d+)/gm)].map(([, pid]) => Number(pid));
     expect(pids).to.have.length(3);

@@ -18,8 +18,7 @@ function inClone(): (commands: readonly string[]) => Promise<Map<string, string>
   };
 }
 
-describe("e2e: docs/start/distributedlog.md", function () {
-  this.timeout(240_000);
+describe("e2e: docs/start/distributedlog.md", () => {
   const run = inClone();
 
   it("sets up the cluster, and reads back its record", async () => {
@@ -28,8 +27,7 @@ describe("e2e: docs/start/distributedlog.md", function () {
   });
 });
 
-describe("e2e: docs/start/dledger.md", function () {
-  this.timeout(240_000);
+describe("e2e: docs/start/dledger.md", () => {
   const run = inClone();
 
   it("reads its message after the leader was killed", async () => {
@@ -38,8 +36,7 @@ describe("e2e: docs/start/dledger.md", function () {
   });
 });
 
-describe("e2e: the deployments of the README", function () {
-  this.timeout(240_000);
+describe("e2e: the deployments of the README", () => {
   const run = inClone();
   const [local, ...dledger] = blockCommands("README.md").filter((text) => !text.startsWith("npm "));
 

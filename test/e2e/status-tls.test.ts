@@ -14,8 +14,7 @@ import { freePorts } from "../support/free-ports.ts";
 import { program } from "./support/cluster.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";
 
-describe("e2e: quorumlog status and console with TLS and a login", function () {
-  this.timeout(180_000);
+describe("e2e: quorumlog status and console with TLS and a login", () => {
   const children: ChildProcess[] = [];
   let directory = "";
   let seeds: string[] = [];
@@ -120,7 +119,7 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
       );
       expect(services.map(({ servers }) => servers.length)).to.deep.equal([1, 1, 1, 1, 1, 1, 1]);
     };
-    await retry("the cluster is not healthy", check, 90_000);
+    await retry("the cluster is not healthy", check);
   });
 
   it("serves the console beyond loopback only with HTTPS and a login, and shows what its credentials allow", async () => {

@@ -17,8 +17,7 @@ import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { quorumlog } from "./support/run.ts";
 
-describe("e2e: write proxies with TLS", function () {
-  this.timeout(90_000);
+describe("e2e: write proxies with TLS", () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-proxy-tls-"));
   const file = (name: string): string => path.join(directory, `${name}.pem`);
   const tlsOf = (who: string) => ({

@@ -4,6 +4,7 @@ import * as path from "node:path";
 import { promisify } from "node:util";
 import { expect } from "chai";
 import { type Dlsn, StreamClient } from "quorumlog";
+import { hangMsMax } from "#harness/processes";
 import { freeDlogLocalPort } from "#harness/servers/stream-cluster";
 import { projectRoot } from "../support/sources.ts";
 import { programsOf } from "./support/documents.ts";
@@ -12,8 +13,7 @@ import { run } from "./support/run.ts";
 const dlog = path.join(projectRoot, "dist/cli/dlog.js");
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);
 
-describe("e2e: dlog local, and streams as a library", function () {
-  this.timeout(90_000);
+describe("e2e: dlog local, and streams as a library", () => {
   let local: ChildProcess | undefined;
   let output = "";
   let namespace = "";
@@ -81,11 +81,11 @@ describe("e2e: dlog local, and streams as a library", function () {
     expect(await first({ from: places[2] as Dlsn })).to.equal("record 2");
     expect(await first({ from: { txid: 3n } })).to.equal("record 3");
     // Readers see a record a little after its acknowledgement.
-    for (const late = Date.now() + 10_000; (await first({ from: "last" })) !== "record 4";)
+    for (const late = Date.now() + hangMsMax; (await first({ from: "last" })) !== "record 4";)
       expect(Date.now()).to.be.below(late);
     // Until all bookies know that it is confirmed, a reader from the end may still get the last record.
     const awaitEndAfter = async (last: string): Promise<void> => {
-      for (const late = Date.now() + 10_000; ; expect(Date.now()).to.be.below(late)) {
+      for (const late = Date.now() + hangMsMax; ; expect(Date.now()).to.be.below(late)) {
         const record = await first({ from: "end", signal: AbortSignal.timeout(300) });
         if (record === "nothing") return;
         expect(record).to.equal(last);

@@ -42,8 +42,7 @@ function syncsOf(node: string, trace: string): Sync[] {
 
 const appends = 40;
 
-describe("e2e: acknowledged entries are synced", function () {
-  this.timeout(40_000);
+describe("e2e: acknowledged entries are synced", () => {
   let cluster: TestCluster;
   after(() => cluster?.dispose());
 

@@ -15,9 +15,7 @@ async function printed(nodeArgs: string[], program: string, ...args: string[]): 
   return stdout + stderr;
 }
 
-describe("e2e: commands on a terminal", function () {
-  this.timeout(120_000);
-
+describe("e2e: commands on a terminal", () => {
   it("show the control characters of a message as text, and pass them to a pipe unchanged", async () => {
     const cluster = await startCluster({ services: ["brokers"] });
     const queue = new QueueClient({ nameServers: cluster.nameServers, timeoutMs: 60_000 });

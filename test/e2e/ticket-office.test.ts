@@ -2,8 +2,7 @@ import { expect } from "chai";
 import { projectRoot } from "../support/sources.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 
-describe("the example of a service in the simulator", function () {
-  this.timeout(150_000);
+describe("the example of a service in the simulator", () => {
   const sim = (...args: readonly string[]): Promise<Run> =>
     quorumlog(["sim", ...args], { cwd: projectRoot, timeoutMs: 60_000 });
 

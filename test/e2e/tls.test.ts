@@ -11,8 +11,7 @@ interface Made {
   readonly credentials: readonly { readonly name: string; readonly key: string; readonly made: boolean }[];
 }
 
-describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
-  this.timeout(60_000);
+describe("e2e: TLS with the credentials from `quorumlog certs`", () => {
   let cluster: TestCluster;
   let certs: string;
   let client: LogClient;

@@ -6,8 +6,7 @@ import { quorumlog } from "./support/run.ts";
 
 const yearSeconds = 365 * 86_400;
 
-describe("e2e: a node whose clock is a year ahead", function () {
-  this.timeout(90_000);
+describe("e2e: a node whose clock is a year ahead", () => {
   let cluster: TestCluster;
   before(async () => {
     cluster = await testCluster(3, ["--retention-hours", "720"]);
@@ -20,10 +19,8 @@ describe("e2e: a node whose clock is a year ahead", function () {
 
   it("is reported in the logs, the metrics and the status", async () => {
     const [right, , ahead] = cluster.nodes;
-    const offset = await eventually(
-      "a comparison of the clocks",
-      async () => (await right.metrics()).get(`quorumlog_clock_offset_seconds{peer="${ahead.id}"}`),
-      30_000,
+    const offset = await eventually("a comparison of the clocks", async () =>
+      (await right.metrics()).get(`quorumlog_clock_offset_seconds{peer="${ahead.id}"}`),
     );
     expect(offset).to.be.closeTo(yearSeconds, 60);
     const status = await quorumlog(["status", "--peers", cluster.peers, "--json"]);

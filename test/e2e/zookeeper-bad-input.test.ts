@@ -23,8 +23,7 @@ function chance(seed: number): (count: number) => number {
   };
 }
 
-describe("e2e: a metadata server and clients that misbehave", function () {
-  this.timeout(180_000);
+describe("e2e: a metadata server and clients that misbehave", () => {
   let ensemble: TestEnsemble;
   let port = 0;
   let good: PlainClient;

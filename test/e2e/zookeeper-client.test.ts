@@ -6,8 +6,7 @@ import { compiledProgram } from "#harness/project";
 import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { call, connected } from "./support/zookeeper.ts";
 
-describe("e2e: node-zookeeper-client against a metadata server", function () {
-  this.timeout(60_000);
+describe("e2e: node-zookeeper-client against a metadata server", () => {
   let ensemble: TestEnsemble;
   before(async () => {
     ensemble = await testEnsemble(1);

@@ -8,8 +8,7 @@ function sessionOf(client: Client): string {
   return client.getSessionId().toString("hex");
 }
 
-describe("e2e: node-zookeeper-client against three metadata servers", function () {
-  this.timeout(120_000);
+describe("e2e: node-zookeeper-client against three metadata servers", () => {
   let ensemble: TestEnsemble;
   before(async () => {
     ensemble = await testEnsemble(3);

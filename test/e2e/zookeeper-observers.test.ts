@@ -10,18 +10,13 @@ import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "./support/cluster.ts";
 import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 
-describe("two participants and an observer, listed in a dynamic configuration file", function () {
-  this.timeout(120_000);
+describe("two participants and an observer, listed in a dynamic configuration file", () => {
   let ensemble: TestEnsemble;
   let client: zookeeper.Client;
   let lines: string[];
   const call = (method: string, ...args: unknown[]) => promisify(client[method]).call(client, ...args);
   const until = (port: number, text: string, wanted: string): Promise<unknown> =>
-    eventually(
-      `${text} shows ${wanted}`,
-      async () => (await word(port, text)).includes(wanted) || undefined,
-      30_000,
-    );
+    eventually(`${text} shows ${wanted}`, async () => (await word(port, text)).includes(wanted) || undefined);
 
   before(async () => {
     ensemble = await testEnsemble(3, ["jute.maxbuffer=0x400000", "reconfigEnabled=true"]);

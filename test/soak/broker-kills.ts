@@ -42,7 +42,9 @@ async function killLeader(group: BrokerGroup, sender: BrokerSender): Promise<Kil
     while ((await group.leader().catch(() => leader)) === leader) await pause(10);
     return since();
   };
-  const acknowledged = retry("waiting for a message to be acknowledged", () => sender.send()).then(since);
+  const acknowledged = retry("waiting for a message to be acknowledged", () => sender.send(), 20_000).then(
+    since,
+  );
   const [sendMs, shownMs] = await Promise.all([acknowledged, shown()]);
   await leader.waitForExit();
   await group.restart(leader);

@@ -1,5 +1,4 @@
 import { retry } from "#harness/processes";
-import { startMsMax } from "#harness/servers/server";
 import type { Role } from "#prod/platform/process/roles";
 import { backUp, destroy, restore } from "./lifecycle/disaster.ts";
 import { Fleet, raftRoles } from "./lifecycle/fleet.ts";
@@ -131,7 +130,7 @@ async function run({ progress, short }: SoakContext, fleet: Fleet): Promise<Soak
       problems.push(`${load.service} lost ${lost.length} writes, such as number ${lost[0]}`);
   }
   await allServed(await startLoads(fleet), "restore");
-  await retry("the restored cluster is not healthy", () => fleet.run("status"), startMsMax);
+  await retry("the restored cluster is not healthy", () => fleet.run("status"));
   const acknowledged = required.flat().length;
   return {
     title: "Milliseconds for each step, and each client's longest wait for an acknowledgement",
@@ -151,7 +150,7 @@ function allServed(loads: readonly ServiceLoad[], step: string): Promise<void> {
     if (stalled !== undefined)
       throw new Error(`${stalled.service}: ${stalled.errors.at(-1)?.message ?? "no response"}`);
   };
-  return retry(`no write is acknowledged after "${step}"`, check, startMsMax);
+  return retry(`no write is acknowledged after "${step}"`, check);
 }
 
 function longestGap({ acknowledgedAt }: ServiceLoad, since: number): number {

@@ -3,5 +3,5 @@ module.exports = {
   parallel: true,
   jobs: 2,
   spec: ["test/simulate/*.test.ts", "test/guest/*.test.ts", "test/cli/simulate.test.ts"],
-  timeout: process.env.ACCEPTANCE === "full" ? 1_800_000 : 180_000,
+  ...(process.env.ACCEPTANCE === "full" && { timeout: 1_800_000 }),
 };

@@ -11,5 +11,4 @@ module.exports = {
     "test/simulate/**",
   ],
   fgrep: "@slow",
-  timeout: 60_000,
 };

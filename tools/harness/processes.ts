@@ -1,6 +1,12 @@
 import { type ChildProcess, type StdioOptions, spawn, spawnSync } from "node:child_process";
 import * as net from "node:net";
 
+/**
+ * How long to wait for a process before concluding that it hangs. This is no measure of speed: a server that starts
+ * in one second on an idle machine can take over ten while another test starts a cluster.
+ */
+export const hangMsMax = 120_000;
+
 /** Whether a program is installed. */
 export function isInstalled(program: string): boolean {
   return spawnSync("sh", ["-c", 'command -v -- "$1"', "sh", program]).status === 0;
@@ -52,7 +58,7 @@ export class Abandoned extends Error {
 }
 
 /** Retries until the call succeeds or `msMax` has passed. @throws Abandoned immediately if the call does. */
-export async function retry<T>(what: string, call: () => Promise<T>, msMax = 20_000): Promise<T> {
+export async function retry<T>(what: string, call: () => Promise<T>, msMax: number = hangMsMax): Promise<T> {
   const until = performance.now() + msMax;
   for (;;) {
     try {

@@ -10,8 +10,7 @@ const host = "10.9.8.7";
 /** `@grpc/grpc-js` cannot use TLS with an IP address. */
 const proxyName = "proxy.test";
 
-describe("e2e: brokers on a non-loopback address", function () {
-  this.timeout(300_000);
+describe("e2e: brokers on a non-loopback address", () => {
   const { shell, type } = guideShell();
   const write = async (file: string, lines: readonly string[]): Promise<string> =>
     await type(`printf '%s\\n' ${lines.map((line) => `'${line}'`).join(" ")} > ${file}`);

@@ -5,12 +5,11 @@ import { QueueClient, Refusal } from "#prod/index";
 import { startCluster } from "#prod/testing/start-cluster";
 import { quorumlog } from "../support/run.ts";
 
-const until = (check: () => unknown) => retry("the condition", async () => await check(), 60_000);
+const until = (check: () => unknown) => retry("the condition", async () => await check());
 const quiet = { onError: () => undefined };
 const dayMs = 86_400_000;
 
-describe("e2e: failed, paused and scheduled jobs", function () {
-  this.timeout(180_000);
+describe("e2e: failed, paused and scheduled jobs", () => {
   let cluster: Awaited<ReturnType<typeof startCluster>>;
   let queue: QueueClient;
   const topic = async (args: string) => {

@@ -8,12 +8,11 @@ import { type Server, startAll } from "#harness/servers/server";
 import { QueueClient, Refusal } from "#prod/index";
 import { quorumlog } from "../support/run.ts";
 
-const until = (check: () => unknown) => retry("the condition", async () => await check(), 60_000);
+const until = (check: () => unknown) => retry("the condition", async () => await check());
 const keys = Array.from({ length: 64 }, (_, number) => `customer-${number}`);
 
 /** The tests follow one outage of the broker group `b`. */
-describe("e2e: a broker group that is down", function () {
-  this.timeout(240_000);
+describe("e2e: a broker group that is down", () => {
   let processes: Processes;
   let names: Server;
   let b: Server;

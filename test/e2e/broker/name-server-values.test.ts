@@ -6,9 +6,7 @@ import { nameServer } from "#harness/servers/roles";
 import { RemotingClient } from "#prod/clients/queues/remoting-client";
 import { quorumlog } from "../support/run.ts";
 
-describe("e2e: the key-value pairs of a name server", function () {
-  this.timeout(120_000);
-
+describe("e2e: the key-value pairs of a name server", () => {
   it("survive SIGKILL right after their acknowledgement, and are restored from a backup", async () => {
     const processes = Processes.temporary("values");
     const [file, backup] = [processes.path("names/kvConfig.json"), processes.path("backup")];

@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { hangMsMax } from "#harness/processes";
 import { writeOldMaster } from "../../support/old-master-files.ts";
 import { guideShell } from "../support/guide-shell.ts";
 
@@ -6,11 +7,10 @@ import { guideShell } from "../support/guide-shell.ts";
 const leaderRow = /^RaftCluster +RaftNode00 +0 +127\.0\.0\.1:309(\d)1/m;
 
 /** The deployment guide's "Upgrade old cluster", with the files of a RocketMQ master. */
-describe("e2e: the upgrade of an old RocketMQ master", function () {
-  this.timeout(300_000);
+describe("e2e: the upgrade of an old RocketMQ master", () => {
   const { shell, type } = guideShell();
   const until = async (command: string, wanted: RegExp): Promise<void> => {
-    for (const late = Date.now() + 60_000; !wanted.test((await shell.type(command)).output);)
+    for (const late = Date.now() + hangMsMax; !wanted.test((await shell.type(command)).output);)
       if (Date.now() > late) throw new Error(`${command} never shows ${wanted}`);
   };
   const store = (node: number): string => `/tmp/rmqstore/node0${node}`;

@@ -10,9 +10,7 @@ import { QueueClient } from "#prod/index";
 import { startCluster } from "#prod/testing/start-cluster";
 import { projectRoot } from "../../support/sources.ts";
 
-describe("e2e: a gRPC push consumer of an ordered group", function () {
-  this.timeout(120_000);
-
+describe("e2e: a gRPC push consumer of an ordered group", () => {
   it("processes the healthy keys in order, while other keys of their queue keep failing", async () => {
     await using cluster = await startCluster({ services: ["broker-proxy"] });
     await using stack = new AsyncDisposableStack();

@@ -8,8 +8,7 @@ import { Processes } from "#harness/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
 import { programsOf } from "../support/documents.ts";
 
-describe("e2e: docs/develop/queues.md", function () {
-  this.timeout(180_000);
+describe("e2e: docs/develop/queues.md", () => {
   const [worker, validator, bulk, replay, ...others] = programsOf("docs/develop/queues.md");
   let processes: Processes;
   let nameServer = "";
@@ -33,8 +32,7 @@ describe("e2e: docs/develop/queues.md", function () {
     let output = "";
     for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (output += chunk));
     const exit = once(child, "close").then(([code]) => ({ code, output }));
-    const prints = (pattern: RegExp) =>
-      retry("the output", async () => expect(output).to.match(pattern), 60_000);
+    const prints = (pattern: RegExp) => retry("the output", async () => expect(output).to.match(pattern));
     return { child, exit, prints };
   }
 

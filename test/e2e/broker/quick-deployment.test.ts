@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
+import { hangMsMax } from "#harness/processes";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { guideShell } from "../support/guide-shell.ts";
@@ -9,8 +10,7 @@ import { guideShell } from "../support/guide-shell.ts";
 const kills = 4;
 
 /** DLedger's "Quick Deployment", command by command. Here `bin` is in `distributedlog-service`. */
-describe("e2e: the quick deployment of a broker group", function () {
-  this.timeout(300_000);
+describe("e2e: the quick deployment of a broker group", () => {
   const { shell, type } = guideShell();
   /** Addresses by BID. */
   const clusterList = async (): Promise<ReadonlyMap<number, string>> => {
@@ -20,7 +20,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     return new Map([...rows].map(([, id, address = ""]) => [Number(id), address]));
   };
   const until = async (holds: () => Promise<boolean>): Promise<void> => {
-    for (const late = Date.now() + 20_000; !(await holds());)
+    for (const late = Date.now() + hangMsMax; !(await holds());)
       if (Date.now() > late) throw new Error("it did not happen");
   };
 

@@ -9,8 +9,7 @@ import { guideShell } from "../support/guide-shell.ts";
 const count = 300;
 
 /** "Can deploy any RocketMQ-on-DLedger Groups providing services external": a second group beside that of the quick deployment. */
-describe("e2e: several groups of brokers in one cluster", function () {
-  this.timeout(300_000);
+describe("e2e: several groups of brokers in one cluster", () => {
   const { shell, type } = guideShell();
   /** Ports of the leaders, by group. */
   const leaders = async (): Promise<{ readonly [group: string]: string }> => {

@@ -16,8 +16,7 @@ const acl = `accounts:
 `;
 
 /** The tests follow one queue, on two broker groups that require access keys. */
-describe("e2e: the commands, console and metrics of consumer groups", function () {
-  this.timeout(180_000);
+describe("e2e: the commands, console and metrics of consumer groups", () => {
   let processes: Processes;
   let servers = [];
   let client: QueueClient;

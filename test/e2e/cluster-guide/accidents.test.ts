@@ -5,6 +5,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
+import { hangMsMax } from "#harness/processes";
 import { LedgerClient } from "#prod/index";
 import { freePorts } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
@@ -12,8 +13,7 @@ import { projectRoot } from "../../support/sources.ts";
 const dlog = path.join(projectRoot, "dist/cli/dlog.js");
 const quorumlog = path.join(projectRoot, "dist/cli/quorumlog.js");
 
-describe("e2e: accidents around a bookie", function () {
-  this.timeout(120_000);
+describe("e2e: accidents around a bookie", () => {
   const running = new Map<string, ChildProcess>();
   let home: string;
   let zkServers: string;
@@ -41,7 +41,7 @@ describe("e2e: accidents around a bookie", function () {
     });
   const untilPage = async (name: string, pattern: RegExp): Promise<void> => {
     let text = "";
-    for (const late = Date.now() + 60_000; Date.now() < late && !pattern.test(text); await pause(100))
+    for (const late = Date.now() + hangMsMax; Date.now() < late && !pattern.test(text); await pause(100))
       text = await (await fetch(`http://127.0.0.1:${httpPort}/${name}`)).text();
     expect(text).to.match(pattern);
   };

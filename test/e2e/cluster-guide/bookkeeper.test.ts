@@ -5,8 +5,7 @@ const service = "distributedlog-service";
 const bookies = [1, 2, 3] as const;
 
 /** The section "Bookkeeper" of DistributedLog's cluster guide, command by command. */
-describe("e2e: the cluster guide, Bookkeeper", function () {
-  this.timeout(180_000);
+describe("e2e: the cluster guide, Bookkeeper", () => {
   const { shell, type } = guideShell();
   const zkshell = async (...lines: readonly string[]): Promise<string> => {
     const output = await shell.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);

@@ -13,8 +13,7 @@ console.log(String(ledger.ledgerId));
 process.exit();`;
 const conf = (bookie: number): string => `${service}/conf/bookie-${bookie}.conf`;
 
-describe("e2e: bookies that lose their disks", function () {
-  this.timeout(180_000);
+describe("e2e: bookies that lose their disks", () => {
   const { shell, type } = guideShell();
   const bkshell = (command: string): Promise<string> =>
     type(`BOOKIE_CONF=${conf(1)} ${service}/bin/dlog bkshell ${command}`);

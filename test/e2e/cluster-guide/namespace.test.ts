@@ -14,8 +14,7 @@ await client.close();
 `;
 
 /** The section "Create Namespace" of DistributedLog's cluster guide, and the streams that it creates. */
-describe("e2e: the cluster guide, Create Namespace", function () {
-  this.timeout(120_000);
+describe("e2e: the cluster guide, Create Namespace", () => {
   const { shell, type } = guideShell();
   const bind = (path: string, uri: string, more = ""): string =>
     `${service}/bin/dlog admin bind \\

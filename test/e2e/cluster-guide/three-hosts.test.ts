@@ -51,8 +51,7 @@ function configurations(host: number): Record<string, readonly string[]> {
 }
 
 /** The section "A secure stream cluster" of docs/operate/separate-servers.md. */
-describe("e2e: the cluster guide's stack on three hosts, with TLS and ACLs", function () {
-  this.timeout(240_000);
+describe("e2e: the cluster guide's stack on three hosts, with TLS and ACLs", () => {
   const { shell } = guideShell();
   const type = async (command: string, code = 0): Promise<string> => {
     const ran = await shell.type(command);

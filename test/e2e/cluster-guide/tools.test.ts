@@ -15,8 +15,7 @@ for (let n = 0; n < 30; n++)
 await client.close();
 `;
 
-describe("e2e: the stream and ledger tools", function () {
-  this.timeout(120_000);
+describe("e2e: the stream and ledger tools", () => {
   const { shell, type } = guideShell();
   /** Only standard output. */
   const tool = (command: string, args = "", code = 0): Promise<string> =>

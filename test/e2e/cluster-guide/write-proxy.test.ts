@@ -10,8 +10,7 @@ const proxies = `'zk!127.0.0.1:2181!${path}/.write_proxy'`;
 const streams = Array.from({ length: 11 }, (_, n) => `stream-${n}`).join(",");
 
 /** The sections from "Write Proxy" to the end of DistributedLog's cluster guide. */
-describe("e2e: the cluster guide, Write Proxy", function () {
-  this.timeout(240_000);
+describe("e2e: the cluster guide, Write Proxy", () => {
   const { shell, type } = guideShell();
   const proxy = (shard: number, action: "start" | "stop"): Promise<string> =>
     type(

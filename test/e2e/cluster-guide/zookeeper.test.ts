@@ -2,8 +2,7 @@ import { expect } from "chai";
 import { guideShell } from "../support/guide-shell.ts";
 
 /** The section "Zookeeper" of DistributedLog's cluster guide, command by command. */
-describe("e2e: the cluster guide, Zookeeper", function () {
-  this.timeout(120_000);
+describe("e2e: the cluster guide, Zookeeper", () => {
   const { shell, type } = guideShell();
 
   it("starts a metadata server from the template", async () => {

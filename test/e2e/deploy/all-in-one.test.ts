@@ -5,8 +5,7 @@ import { GuideShell } from "../support/guide-shell.ts";
 import { Containers } from "./containers.ts";
 import { textOf } from "./files.ts";
 
-describe("e2e: the containers of `serve all` in deploy", function () {
-  this.timeout(240_000);
+describe("e2e: the containers of `serve all` in deploy", () => {
   let containers: Containers;
 
   beforeEach(async function () {

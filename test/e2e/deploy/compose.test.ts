@@ -7,8 +7,7 @@ import { containerOf, servers, services, startCompose, useAllServices } from "./
 import { Containers } from "./containers.ts";
 import { monitoredMetrics, textOf } from "./files.ts";
 
-describe("e2e: the servers of deploy/compose.yaml", function () {
-  this.timeout(240_000);
+describe("e2e: the servers of deploy/compose.yaml", () => {
   let containers: Containers;
   const quorumlog = (...args: string[]): string => containers.commandLine(containerOf("quorumlog", args));
 

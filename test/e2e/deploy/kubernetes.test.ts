@@ -26,8 +26,7 @@ function podsOf({ kind, metadata, spec }): (Container & { readonly httpPort?: nu
 }
 
 /** `test/prod/kubernetes-document.test.ts` covers log.yaml. */
-describe("e2e: the pods of deploy/kubernetes", function () {
-  this.timeout(240_000);
+describe("e2e: the pods of deploy/kubernetes", () => {
   let containers: Containers;
 
   beforeEach(async function () {

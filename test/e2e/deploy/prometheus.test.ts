@@ -14,8 +14,7 @@ async function promtool(...args: string[]): Promise<void> {
   expect(code, `${stdout}${stderr}`).to.equal(0);
 }
 
-describe("e2e: the alert rules and the dashboard in deploy", function () {
-  this.timeout(240_000);
+describe("e2e: the alert rules and the dashboard in deploy", () => {
   before(function () {
     if (!isInstalled("promtool")) skipLoudly(this, "promtool is not installed");
   });

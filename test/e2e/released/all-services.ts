@@ -31,14 +31,10 @@ export async function serveAll(processes: Processes, environment = {}): Promise<
   ]);
   const command = [process.execPath, compiledProgram("quorumlog", processes.build), "serve", "all"];
   const server = processes.spawn("all", [...command, "--config", config], { environment });
-  await retry(
-    "serve all is not ready",
-    async () => {
-      if (!server.isRunning) throw server.exitError();
-      const response = await fetch("http://127.0.0.1:11926/readyz");
-      if (!response.ok) throw new Error(await response.text());
-    },
-    120_000,
-  );
+  await retry("serve all is not ready", async () => {
+    if (!server.isRunning) throw server.exitError();
+    const response = await fetch("http://127.0.0.1:11926/readyz");
+    if (!response.ok) throw new Error(await response.text());
+  });
   return server;
 }

@@ -14,8 +14,7 @@ const textOf = ({ data }): string => Buffer.from(data).toString();
 
 for (const release of releases.filter(hasAllServices))
   for (const part of ["directory", "backup"])
-    describe(`e2e: the ${part} of serve all, written by release ${release}`, function () {
-      this.timeout(120_000);
+    describe(`e2e: the ${part} of serve all, written by release ${release}`, () => {
       const packed = fs.readFileSync(fixtureFileOf(release, "all-services"));
       let processes: Processes;
 
@@ -79,7 +78,7 @@ for (const release of releases.filter(hasAllServices))
           const errorsOf = (jobs) => Array.fromAsync(jobs, ({ text, error }) => `${text}: ${error.message}`);
           const counts = { waiting: 3, inFlight: 0, retrying: 1, scheduled: 0, dead: 1, isPaused: true };
           const isReleased = async () => expect(await queue.counts(stage)).to.deep.equal(counts);
-          await retry("the scheduled job is not due", isReleased, 30_000);
+          await retry("the scheduled job is not due", isReleased);
           expect(await errorsOf(queue.retries(stage, { topic: stage }))).to.deep.equal([
             "retrying: try again",
           ]);
@@ -129,7 +128,7 @@ for (const release of releases.filter(hasAllServices))
             close,
           );
           const expected = ["active", "waiting", "prioritized", "child", "parent"];
-          await retry("some jobs have not run", async () => expect(ran).to.have.members(expected), 60_000);
+          await retry("some jobs have not run", async () => expect(ran).to.have.members(expected));
         });
       }
     });

@@ -83,7 +83,7 @@ const checkBrokers: Check = async ({ brokers }, added) => {
   const expectIn = (topic: string, bodies: readonly string[]) => {
     const pull = { consumerGroup: "reader", topic, queueId: 0, queueOffset: 0, maxMsgNums: 32, sysFlag: 4 };
     const read = () => ask(requests.pullMessage, { ...pull, subscription: "*" });
-    return retry(topic, async () => expect(bodiesOf(await read())).to.deep.equal(bodies), 30_000);
+    return retry(topic, async () => expect(bodiesOf(await read())).to.deep.equal(bodies));
   };
   await ask(requests.sendMessage, { topic: "jobs", queueId: 0 }, added.at(-1));
   await expectIn("jobs", [...records, ...added]);
@@ -106,8 +106,7 @@ const services: Record<
 };
 
 for (const release of [firstRelease, ...releases])
-  describe(`e2e: stopped clusters of release ${release}`, function () {
-    this.timeout(180_000);
+  describe(`e2e: stopped clusters of release ${release}`, () => {
     const packed = fs.readFileSync(fixtureFileOf(release, "clusters"));
     let processes: Processes;
     let clusters: Clusters;

@@ -42,8 +42,7 @@ const codeOf = (failing: Promise<unknown>): Promise<unknown> =>
 
 for (const release of releases)
   for (const part of hasBackups(release) ? (["directories", "backups"] as const) : (["directories"] as const))
-    describe(`e2e: ${part} written by release ${release}`, function () {
-      this.timeout(90_000);
+    describe(`e2e: ${part} written by release ${release}`, () => {
       testRelease(release, part);
     });
 

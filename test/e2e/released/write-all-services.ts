@@ -120,7 +120,7 @@ export async function writeAllServices(checkout: string, release: string, librar
       }
       // The skipped time has ended the servers' sessions.
       const status = () => processes.run("quorumlog", "status", "--hosts", hosts);
-      await retry("the services have not recovered", status, 60_000);
+      await retry("the services have not recovered", status);
     }
     await jobs.close();
     const data = processes.path("all");

@@ -4,8 +4,7 @@ import { projectRoot } from "../../support/sources.ts";
 import { Containers } from "../deploy/containers.ts";
 import { GuideShell } from "../support/guide-shell.ts";
 
-describe("e2e: clients without an address, and servers other than `serve all`", function () {
-  this.timeout(200_000);
+describe("e2e: clients without an address, and servers other than `serve all`", () => {
   let machine: Containers;
   const type = (command: string): Promise<string> => machine.type(command);
   const run = (code: string): Promise<string> =>

@@ -1,4 +1,5 @@
 import * as path from "node:path";
+import { hangMsMax } from "#harness/processes";
 import { logGroup } from "#harness/servers/log-group";
 import { Processes } from "#harness/servers/processes";
 import { startAll } from "#harness/servers/server";
@@ -12,16 +13,12 @@ export const program: string = path.join(projectRoot, "dist/cli/quorumlog.js");
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Polls until `look` returns a value. */
-export async function eventually<T>(
-  what: string,
-  look: () => Promise<T | undefined>,
-  msMax = 10_000,
-): Promise<T> {
-  const until = performance.now() + msMax;
+export async function eventually<T>(what: string, look: () => Promise<T | undefined>): Promise<T> {
+  const until = performance.now() + hangMsMax;
   for (;;) {
     const seen = await look();
     if (seen !== undefined) return seen;
-    if (performance.now() > until) throw new Error(`not within ${msMax} ms: ${what}`);
+    if (performance.now() > until) throw new Error(`not within ${hangMsMax} ms: ${what}`);
     await sleep(25);
   }
 }

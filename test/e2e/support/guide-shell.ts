@@ -3,11 +3,11 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { required } from "#core/base/assert";
+import { hangMsMax } from "#harness/processes";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { durablePath } from "../../support/temporary-directory.ts";
 
-const commandMsMax = 60_000;
 const service = "./distributedlog-service";
 
 /** Follows the output of each command, with its exit code. */
@@ -92,7 +92,7 @@ export class GuideShell {
     // not fit.
     const file = path.join(this.home, `said-${this.typed}`);
     shell.stdin.write(`{ ${command}\n} > ${file} 2>&1 </dev/null; echo "${endMark} $?"\n`);
-    const until = performance.now() + commandMsMax;
+    const until = performance.now() + hangMsMax;
     const end = new RegExp(`${endMark} (\\d+)\n`);
     for (;;) {
       const found = end.exec(this.said);
@@ -129,7 +129,7 @@ export class GuideShell {
     // A server that is still starting may accept a connection and never close it.
     const answers = "{ echo srvr >&3 && timeout 2 grep -q Mode: <&3; } 3<>/dev/tcp/127.0.0.1/2181";
     // Give up before `type` does, so that the error includes the server's log.
-    const wait = `timeout ${commandMsMax / 1_000 - 5} bash -c 'until ${answers}; do sleep 0.1; done' 2>/dev/null`;
+    const wait = `timeout ${hangMsMax / 1_000 - 5} bash -c 'until ${answers}; do sleep 0.1; done' 2>/dev/null`;
     await this.run(`${wait} || { tail -n 30 zookeeper.log; false; }`);
   }
 

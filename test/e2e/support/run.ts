@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { hangMsMax } from "#harness/processes";
 import { program } from "./cluster.ts";
 
 export interface Run {
@@ -32,7 +33,7 @@ export function run(file: string, args: readonly string[], options: RunOptions =
   const late = setTimeout(() => {
     if (options.group === true && child.pid !== undefined) killGroup(child.pid);
     else child.kill("SIGKILL");
-  }, options.timeoutMs ?? 20_000);
+  }, options.timeoutMs ?? hangMsMax);
   for (const end of ["close", "error"]) child.once(end, () => clearTimeout(late));
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];

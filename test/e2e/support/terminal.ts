@@ -23,7 +23,6 @@ interface Status {
   readonly nodes: readonly { readonly id: string; readonly pid: number }[];
 }
 
-const commandMsMax = 100_000;
 /** Simulated duration of each run. An example only has to show that it works. */
 const simulated = "3s";
 
@@ -79,7 +78,6 @@ export class Terminal {
     return run("bash", ["-c", text], {
       cwd: projectRoot,
       env: this.env,
-      timeoutMs: commandMsMax,
       group: true,
     });
   }
@@ -156,14 +154,10 @@ export class Terminal {
   private async started(text: string): Promise<string> {
     const { child, said: output, complained: errorOutput } = this.spawn(text);
     this.running.push(child);
-    await eventually(
-      "the table of servers",
-      async () => {
-        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
-        return /What to type next/.test(output()) ? true : undefined;
-      },
-      commandMsMax,
-    );
+    await eventually("the table of servers", async () => {
+      if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
+      return /What to type next/.test(output()) ? true : undefined;
+    });
     return output();
   }
 
@@ -171,30 +165,22 @@ export class Terminal {
     const { child, complained: errorOutput } = this.spawn(`exec ${text}`);
     this.running.push(child);
     const port = this.base + 1_000 + Number(/\bn(\d)\b/.exec(text)?.[1]);
-    await eventually(
-      "the node started and ready",
-      async () => {
-        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
-        if (!errorOutput().includes('"msg":"started"')) return undefined;
-        const answer = await fetch(`http://127.0.0.1:${port}/readyz`).catch(() => undefined);
-        return answer?.status === 200 ? true : undefined;
-      },
-      20_000,
-    );
+    await eventually("the node started and ready", async () => {
+      if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
+      if (!errorOutput().includes('"msg":"started"')) return undefined;
+      const answer = await fetch(`http://127.0.0.1:${port}/readyz`).catch(() => undefined);
+      return answer?.status === 200 ? true : undefined;
+    });
   }
 
   private async interrupted(text: string, shown: RegExp): Promise<Run> {
     const begun = performance.now();
     const { child, said: output, complained: errorOutput } = this.spawn(text);
     const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
-    await eventually(
-      `something shown by ${text}`,
-      async () => {
-        if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
-        return shown.test(output()) ? true : undefined;
-      },
-      20_000,
-    ).catch((error: unknown) => {
+    await eventually(`something shown by ${text}`, async () => {
+      if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
+      return shown.test(output()) ? true : undefined;
+    }).catch((error: unknown) => {
       if (child.pid !== undefined) killGroup(child.pid);
       throw error;
     });

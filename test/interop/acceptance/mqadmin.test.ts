@@ -28,10 +28,8 @@ describe("acceptance: Apache's mqadmin on two broker groups @slow", function () 
         "--to",
         to,
       );
-      await retry(
-        "waiting for the new route",
-        async () => expect(await cluster.leaders()).not.to.include(first),
-        60_000,
+      await retry("waiting for the new route", async () =>
+        expect(await cluster.leaders()).not.to.include(first),
       );
     };
     const folder = path.join(projectRoot, "test/interop/acceptance/mqadmin");

@@ -3,7 +3,7 @@ import { freePorts } from "#harness/free-ports";
 import { retry } from "#harness/processes";
 import { Processes } from "#harness/servers/processes";
 import { addressList, brokers, nameServer, peerList } from "#harness/servers/roles";
-import { startAll, startMsMax } from "#harness/servers/server";
+import { startAll } from "#harness/servers/server";
 
 /** Two name servers, the group `broker-a` with three members, and `broker-b` with one. Create it in a `describe`. */
 export class TwoBrokerGroups {
@@ -44,7 +44,7 @@ export class TwoBrokerGroups {
       expect(rows).to.have.length(2);
       return rows.map(([, address]) => address);
     };
-    return retry("waiting for both leaders", find, startMsMax);
+    return retry("waiting for both leaders", find);
   }
 
   /** With four queues in each group. */

@@ -12,8 +12,7 @@ import { projectRoot } from "../../support/sources.ts";
 import { requireJava } from "../support/java.ts";
 import { sharesLedgers } from "./shared-ledgers.ts";
 
-describe("interop: our clients and proxies on Apache's servers", function () {
-  this.timeout(180_000);
+describe("interop: our clients and proxies on Apache's servers", () => {
   const data = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-apache-servers-"));
   let apache: ApacheDriver;
   let servers = "";

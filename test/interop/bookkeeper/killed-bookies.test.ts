@@ -26,8 +26,7 @@ const pairs: readonly Pair[] = [
 ];
 
 for (const { title, bookies: start, client: connect } of pairs)
-  describe(`interop: ${title} @slow`, function () {
-    this.timeout(180_000);
+  describe(`interop: ${title} @slow`, () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-interop-"));
     let bookies: KillableBookies;
     let writer: InteropClient;

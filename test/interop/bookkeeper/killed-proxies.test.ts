@@ -4,8 +4,7 @@ import { expect } from "chai";
 import { projectRoot } from "../../support/sources.ts";
 import { requireJava } from "../support/java.ts";
 
-describe("interop: write proxies that are killed under load", function () {
-  this.timeout(300_000);
+describe("interop: write proxies that are killed under load", () => {
   requireJava("test/interop/bookkeeper");
 
   it("store every record once and in order, for our reader and for DistributedLog's", async () => {

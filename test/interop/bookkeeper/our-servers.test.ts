@@ -12,8 +12,7 @@ const dots = (number: number, bytes: number): string => `${number}`.padEnd(bytes
 const numbers = (from: number, count: number): number[] =>
   Array.from({ length: count }, (_, at) => from + at);
 
-describe("interop: Apache's libraries on our servers", function () {
-  this.timeout(180_000);
+describe("interop: Apache's libraries on our servers", () => {
   let apache: ApacheDriver;
   let processes: Processes;
   let cluster: DlogLocal;

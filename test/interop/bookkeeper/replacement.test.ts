@@ -58,10 +58,8 @@ describe("interop: replacing Apache's bookies with ours @slow", function () {
       stdio: "ignore",
     });
     children.push(child);
-    await retry(
-      `${id} did not register`,
-      async () => expect(await bkshell("listbookies", mode)).to.contain(id),
-      120_000,
+    await retry(`${id} did not register`, async () =>
+      expect(await bkshell("listbookies", mode)).to.contain(id),
     );
     return child;
   }
@@ -105,7 +103,7 @@ describe("interop: replacing Apache's bookies with ours @slow", function () {
     for (const [at, old] of theirs.entries()) {
       children.push(await startBookie((await configure(`ours-${at}`, [`bookieId=ours-${at}`])).conf));
       const isReplicated = async () => expect(await bkshell("listunderreplicated", "-json")).to.equal("");
-      await retry("ledgers lack copies", isReplicated, 120_000);
+      await retry("ledgers lack copies", isReplicated);
       await stopOwned(old.child);
       fs.appendFileSync(old.conf, "forceReadOnlyBookie=true\n");
       const readOnly = await startApache(old, "-ro");

@@ -14,8 +14,7 @@ const password = 'pä"ss,鍵';
 const module = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 const failure = (work: Promise<unknown>): Promise<string> => work.then(() => "no error", String);
 
-describe("interop: TLS and logins with Apache's ZooKeeper client and BookKeeper @slow", function () {
-  this.timeout(180_000);
+describe("interop: TLS and logins with Apache's ZooKeeper client and BookKeeper @slow", () => {
   let cluster: SecureCluster;
   let apache: ApacheDriver;
 

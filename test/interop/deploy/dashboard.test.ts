@@ -51,7 +51,7 @@ describe("interop: the dashboard on a real Prometheus that scrapes deploy/compos
     const flags = `--config.file=${deployed("prometheus/prometheus.yml")} --web.listen-address=127.0.0.1:9090`;
     await containers.type(`{ ${programPath("prometheus")} ${flags} > prometheus.log 2>&1 & }`);
     const checkTargets = async () => expect(await query("up == 1")).to.have.length(servers.length);
-    await retry("Prometheus does not scrape all servers", checkTargets, 120_000);
+    await retry("Prometheus does not scrape all servers", checkTargets);
     await useAllServices(containers);
     await containers.type(
       `"${process.execPath}" "${fileURLToPath(new URL("cause-events.mjs", import.meta.url))}"`,
@@ -82,7 +82,7 @@ describe("interop: the dashboard on a real Prometheus that scrapes deploy/compos
         }
       expect(problems, problems.join("\n")).to.have.length(0);
     };
-    await retry("the dashboard is incomplete", check, 60_000);
+    await retry("the dashboard is incomplete", check);
   });
 
   it("evaluates every alert rule", async () => {

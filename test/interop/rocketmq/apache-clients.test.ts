@@ -9,8 +9,7 @@ interface Settled {
   readonly lost: { readonly [client: string]: readonly string[] };
 }
 
-describe("interop: RocketMQ's Java clients on our brokers", function () {
-  this.timeout(300_000);
+describe("interop: RocketMQ's Java clients on our brokers", () => {
   let clients: RocketClients;
   /** The port of the leader. */
   const leader = async (): Promise<string | undefined> =>

@@ -6,8 +6,7 @@ import { startStack } from "#soak/overload/stacks";
 import { openWriter } from "#soak/overload/writers";
 import { requireJava } from "../support/java.ts";
 
-describe("interop: RocketMQ's Java producer at three times the capacity of its brokers @slow", function () {
-  this.timeout(300_000);
+describe("interop: RocketMQ's Java producer at three times the capacity of its brokers @slow", () => {
   const classPath = requireJava("test/interop/rocketmq");
   let processes: Processes;
   after(() => processes?.dispose());

@@ -8,8 +8,7 @@ const path = "/messaging/distributedlog/mynamespace";
 const namespace = `distributedlog://127.0.0.1:2181${path}`;
 
 /** The commands of DistributedLog's cluster guide that read or write metadata, with Apache ZooKeeper as the metadata server. */
-describe("interop: the cluster guide, with Apache ZooKeeper @slow", function () {
-  this.timeout(240_000);
+describe("interop: the cluster guide, with Apache ZooKeeper @slow", () => {
   const zkshell = async (...lines: readonly string[]): Promise<string> => {
     const output = await shell.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
     return output.output.split("path:null\n")[1] ?? "";

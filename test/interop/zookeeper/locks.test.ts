@@ -12,8 +12,7 @@ import { freePort } from "../../support/free-ports.ts";
 import { requireJava } from "../support/java.ts";
 import { ApacheServer } from "./apache-zookeeper.ts";
 
-describe("interop: LockClient", function () {
-  this.timeout(180_000);
+describe("interop: LockClient", () => {
   const zookeeper = requireJava("bench/peers/zookeeper");
   const curator = requireJava("test/interop/acceptance/curator", ["test/interop/acceptance/Harness.java"]);
 

@@ -3,8 +3,7 @@ import { socketWorld } from "../../io-conformance/metadata-prod-world.ts";
 import { requireJava } from "../support/java.ts";
 import { ApacheServer } from "./apache-zookeeper.ts";
 
-describe("interop: the metadata port on Apache ZooKeeper", function () {
-  this.timeout(120_000);
+describe("interop: the metadata port on Apache ZooKeeper", () => {
   const classPath = requireJava("bench/peers/zookeeper");
   metadataSuite(async () => {
     const server = await ApacheServer.start(classPath());

@@ -7,8 +7,7 @@ import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { call, connected } from "../../e2e/support/zookeeper.ts";
 import { requireJava } from "../support/java.ts";
 
-describe("interop: Apache's zkCli on three of our metadata servers", function () {
-  this.timeout(120_000);
+describe("interop: Apache's zkCli on three of our metadata servers", () => {
   let ensemble: TestEnsemble;
   const classPath = requireJava("bench/peers/zookeeper");
   before(async () => {
@@ -38,7 +37,7 @@ describe("interop: Apache's zkCli on three of our metadata servers", function ()
         output += bytes;
       });
     const says = (text: RegExp): Promise<RegExpExecArray> =>
-      eventually(`zkCli says ${text}`, async () => text.exec(output) ?? undefined, 60_000);
+      eventually(`zkCli says ${text}`, async () => text.exec(output) ?? undefined);
     try {
       shell.stdin.write("create -e /cli here\n");
       await says(/Created \/cli/);
@@ -49,15 +48,11 @@ describe("interop: Apache's zkCli on three of our metadata servers", function ()
       await leader.kill();
       // Commands fail immediately while the shell is disconnected, so repeat this one.
       const from = output.length;
-      const session = await eventually(
-        "zkCli is back",
-        async () => {
-          shell.stdin.write("stat /cli\n");
-          await new Promise((resolve) => setTimeout(resolve, 500));
-          return /ephemeralOwner = 0x([0-9a-f]+)/.exec(output.slice(from))?.[1];
-        },
-        60_000,
-      );
+      const session = await eventually("zkCli is back", async () => {
+        shell.stdin.write("stat /cli\n");
+        await new Promise((resolve) => setTimeout(resolve, 500));
+        return /ephemeralOwner = 0x([0-9a-f]+)/.exec(output.slice(from))?.[1];
+      });
       expect(session.padStart(16, "0")).to.equal(before);
       expect(await owner()).to.equal(before);
       watcher.close();

@@ -2,7 +2,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { retry } from "#harness/processes";
 import type { Process } from "#harness/servers/process";
 import type { Processes } from "#harness/servers/processes";
-import { startMsMax } from "#harness/servers/server";
 import type { Pace } from "../nodes/load.ts";
 import { ServiceLoad, type Writer } from "../nodes/service-loads.ts";
 
@@ -62,16 +61,12 @@ export async function measure(
   for (const { load } of running) cluster.onStop(() => load.close());
   const unserved = (since: number) => running.find(({ load }) => load.servedFrom <= since)?.load;
   const served = (since: number): Promise<void> =>
-    retry(
-      `${victim.name} ${signal}`,
-      async () => {
-        cluster.all[0]?.checkNotEnded();
-        const load = unserved(since);
-        if (load !== undefined)
-          throw new Error(`${load.service} is not served: ${load.errors.at(-1)?.message}`);
-      },
-      startMsMax,
-    );
+    retry(`${victim.name} ${signal}`, async () => {
+      cluster.all[0]?.checkNotEnded();
+      const load = unserved(since);
+      if (load !== undefined)
+        throw new Error(`${load.service} is not served: ${load.errors.at(-1)?.message}`);
+    });
   await served(0);
   await served(performance.now() + 500);
 

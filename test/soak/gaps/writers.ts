@@ -1,7 +1,7 @@
-import { retry } from "#harness/processes";
+import { hangMsMax, retry } from "#harness/processes";
 import type { Processes } from "#harness/servers/processes";
 import { addressList, ledgersRoot } from "#harness/servers/roles";
-import { type Server, startMsMax } from "#harness/servers/server";
+import type { Server } from "#harness/servers/server";
 import { word } from "#harness/servers/stream-cluster";
 import { MetadataSession } from "#operate/inspect/collect/metadata-session";
 import { plainAccess } from "#prod/clients/common/cluster-access";
@@ -85,7 +85,7 @@ async function znodeWriter(
   parent: string,
 ): Promise<SteadyWriter> {
   const inSession = <T>(call: (session: MetadataSession) => Promise<T>): Promise<T> => {
-    const session = new MetadataSession(metadataServers(cluster), plainAccess, startMsMax);
+    const session = new MetadataSession(metadataServers(cluster), plainAccess, hangMsMax);
     return call(session).finally(() => session.close());
   };
   await inSession(({ port }) =>
@@ -103,20 +103,16 @@ async function ledgerCreator(cluster: Processes, victim: Server): Promise<Steady
   const connections = async (): Promise<number> =>
     Number(/Connections: (\d+)/.exec(await word(victim.port, "srvr"))?.[1]);
   // The client picks its server at random.
-  const client = await retry(
-    `a ledger client at ${victim.name}`,
-    async () => {
-      victim.checkNotEnded();
-      const before = await connections();
-      const candidate = ledgerClient(cluster);
-      cluster.onStop(() => candidate.close());
-      await candidate.delete(2 ** 40);
-      if ((await connections()) > before) return candidate;
-      await candidate.close();
-      throw new Error("it connects to other servers");
-    },
-    startMsMax,
-  );
+  const client = await retry(`a ledger client at ${victim.name}`, async () => {
+    victim.checkNotEnded();
+    const before = await connections();
+    const candidate = ledgerClient(cluster);
+    cluster.onStop(() => candidate.close());
+    await candidate.delete(2 ** 40);
+    if ((await connections()) > before) return candidate;
+    await candidate.close();
+    throw new Error("it connects to other servers");
+  });
   const created = new Map<bigint, number>();
   return {
     name: "ledger create",

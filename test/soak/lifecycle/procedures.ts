@@ -2,7 +2,7 @@
 import * as fs from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { retry } from "#harness/processes";
-import { localAddress, startMsMax } from "#harness/servers/server";
+import { localAddress } from "#harness/servers/server";
 import type { Role } from "#prod/platform/process/roles";
 import { type Fleet, idOf, type Member, type RaftRole, raftGroups } from "./fleet.ts";
 
@@ -66,7 +66,7 @@ export async function join(fleet: Fleet, member: Member): Promise<void> {
     const { members } = JSON.parse(output) as { members: { vote: boolean; reason: string }[] };
     if (members.some(({ vote, reason }) => !vote || reason !== "")) throw new Error(output);
   };
-  await retry(`${role} ${id} has no vote`, checkVoters, startMsMax);
+  await retry(`${role} ${id} has no vote`, checkVoters);
 }
 
 export async function grow(fleet: Fleet, role: Role, size: number): Promise<void> {

@@ -4,7 +4,7 @@ import { freePorts } from "../free-ports.ts";
 import { retry } from "../processes.ts";
 import type { Processes } from "./processes.ts";
 import { brokers, nameServer } from "./roles.ts";
-import { type Server, startAll, startMsMax } from "./server.ts";
+import { type Server, startAll } from "./server.ts";
 
 /** A name server and a group of three brokers. */
 export interface BrokerGroup {
@@ -51,7 +51,7 @@ export async function startBrokerGroup(
       throw new Error("a broker is missing");
   };
   await startAll([names, ...members]);
-  await retry("waiting for the brokers to elect a leader", leader, startMsMax);
+  await retry("waiting for the brokers to elect a leader", leader);
   return {
     nameServer: names.address,
     brokers: members,
@@ -59,7 +59,7 @@ export async function startBrokerGroup(
     createTopic: async (topic) => client.send((await leader()).address, requests.createTopic, { topic }),
     restart(broker) {
       broker.spawn();
-      return retry("waiting for all brokers to register", allRegistered, startMsMax);
+      return retry("waiting for all brokers to register", allRegistered);
     },
     stop: () => processes.stop(),
   };

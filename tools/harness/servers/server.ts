@@ -2,12 +2,9 @@ import type { ChildProcess } from "node:child_process";
 import * as http from "node:http";
 import { text as readText } from "node:stream/consumers";
 import type { Role } from "#prod/platform/process/roles";
-import { retry } from "../processes.ts";
+import { hangMsMax, retry } from "../processes.ts";
 import { compiledProgram } from "../project.ts";
 import { type Environment, Process } from "./process.ts";
-
-/** A server preallocates its first segments, which takes a while on a slow disk. */
-export const startMsMax = 120_000;
 
 /** One scrape of /metrics, keyed both by name and by name with labels. */
 export type Metrics = ReadonlyMap<string, number>;
@@ -89,17 +86,17 @@ export class Server extends Process {
 
   /** By `/readyz`. */
   async isReady(): Promise<boolean> {
-    return (await this.get("/readyz", startMsMax).catch(() => undefined))?.status === 200;
+    return (await this.get("/readyz", hangMsMax).catch(() => undefined))?.status === 200;
   }
 
   ready(): Promise<this> {
     const check = async (): Promise<this> => {
       if (!this.isRunning) throw this.exitError();
-      const { status, text } = await this.get("/readyz", startMsMax);
+      const { status, text } = await this.get("/readyz", hangMsMax);
       if (status !== 200) throw new Error(text);
       return this;
     };
-    return retry(`${this.name} is not ready`, check, startMsMax);
+    return retry(`${this.name} is not ready`, check);
   }
 
   /** @throws if it does not respond in time; Abandoned if its cluster was stopped. */
@@ -113,7 +110,7 @@ export class Server extends Process {
 
   /** NaN if it is unknown. */
   async metric(name: string): Promise<number> {
-    return (await this.metrics(startMsMax)).get(name) ?? Number.NaN;
+    return (await this.metrics(hangMsMax)).get(name) ?? Number.NaN;
   }
 
   /** The first use of fetch compiles WebAssembly in the background, which would disturb a cold measurement. */

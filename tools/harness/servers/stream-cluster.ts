@@ -11,7 +11,7 @@ import {
   type RoleOptions,
   writeProxy,
 } from "./roles.ts";
-import { type Server, startAll, startMsMax } from "./server.ts";
+import { type Server, startAll } from "./server.ts";
 
 export interface StreamCluster {
   readonly processes: Processes;
@@ -33,7 +33,7 @@ export async function formatStreamCluster(processes: Processes, zkServers: strin
   const config = processes.writeConfig("shell", bookieClusterSettings(zkServers));
   const format = (): Promise<string> =>
     processes.run("dlog", "bkshell", "-conf", config, "metaformat", "-n", "-f");
-  await retry("cannot format the cluster", format, startMsMax);
+  await retry("cannot format the cluster", format);
   await processes.run(
     "dlog",
     "admin",

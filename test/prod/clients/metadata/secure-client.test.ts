@@ -30,7 +30,7 @@ describe("the metadata client with TLS and a login", () => {
     let attempt = 0;
     const protectedWrite = () =>
       cluster.session(cluster.plain, { login, zkEnableSecurity: true }, create(`/ready-${attempt++}`));
-    await retry("the server accepts no SASL ACL", protectedWrite, 15_000);
+    await retry("the server accepts no SASL ACL", protectedWrite);
   });
   after(() => cluster.stop());
 
@@ -69,7 +69,7 @@ describe("the metadata client with TLS and a login", () => {
     });
     const append = () => outcome(client.append("orders", "one", { timeoutMs: 200 }));
     const explained = async () => expect(await append()).to.match(/^timeout: timed out.*has a certificate/);
-    await retry("the timeout has no reason", explained, 5_000);
+    await retry("the timeout has no reason", explained);
   });
 
   it("reports a wrong password, a foreign CA and a certificate for another host", async () => {

@@ -22,7 +22,7 @@ const faultOf = (call: Promise<unknown>) =>
     () => expect.fail("the call has succeeded"),
     (error) => error,
   );
-const until = (check: () => unknown) => retry("the condition", async () => check(), 60_000);
+const until = (check: () => unknown) => retry("the condition", async () => check());
 
 describe("a queue client without servers", () => {
   let queue: QueueClient;

@@ -40,7 +40,7 @@ describe("the readiness of a Raft node", function () {
     const server = new QuorumServer(loadConfig({ environment: {}, flags }), pino({ level: "silent" }));
     const client = new LogClient({ peers });
     const reasons = async () => (await (await fetch(`http://127.0.0.1:${httpPort}/readyz`)).json()).reasons;
-    const ready = () => eventually("ready", async () => (await reasons()).length === 0 || undefined, 30_000);
+    const ready = () => eventually("ready", async () => (await reasons()).length === 0 || undefined);
     let free = (): void => undefined;
     try {
       await server.start();

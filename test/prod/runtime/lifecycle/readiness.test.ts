@@ -47,7 +47,6 @@ describe("a server whose dependency misbehaves", function () {
     eventually(
       text,
       async () => (await (await fetch(`http://127.0.0.1:${port}/readyz`)).text()).includes(text) || undefined,
-      30_000,
     );
 
   it("is a broker that reports why the name server refuses its registration @slow", async () => {

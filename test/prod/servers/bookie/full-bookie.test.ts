@@ -77,7 +77,7 @@ describe("a bookie whose disk is full @slow", function () {
     expect(refused).to.include({ code: "not-enough-bookies" });
 
     disk.resize(8 * mebibytes);
-    await eventually("it takes entries", async () => (await readOnlyBookies()) === 0 || undefined, 30_000);
+    await eventually("it takes entries", async () => (await readOnlyBookies()) === 0 || undefined);
     const again = await client.create({ ...all, ackQuorumSize: 3 });
     expect(await again.append("again")).to.equal(0);
     await again.close();

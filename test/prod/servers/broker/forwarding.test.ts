@@ -67,7 +67,6 @@ describe("forwarding between brokers with TLS and access control @slow", functio
         members.find(
           ({ server: { service } }) => service.broker.isLeaderReady && service.state.format === 5,
         ) ?? expect.fail("none"),
-      60_000,
     );
   const send = (client: RemotingClient, to: string, b: string, body: string, more = {}) =>
     client.send(

@@ -116,22 +116,14 @@ describe("a stream client, when another cluster's server gets an address @slow",
     await client.create("only-ours");
 
     leadTo(theirs.metadataPort);
-    await eventually(
-      "the client recognises the other ensemble",
-      async () => {
-        expect(await client.delete("orders").catch((fault) => fault)).instanceOf(Error);
-        return client.cluster.metadata.refusal?.why.includes("another cluster") ? true : undefined;
-      },
-      60_000,
-    );
+    await eventually("the client recognises the other ensemble", async () => {
+      expect(await client.delete("orders").catch((fault) => fault)).instanceOf(Error);
+      return client.cluster.metadata.refusal?.why.includes("another cluster") ? true : undefined;
+    });
     expect(await theirs.client.list()).deep.equal(["orders"]);
 
     leadTo(ours.metadataPort);
-    const streams = await eventually(
-      "the client resumes",
-      () => client.list().catch(() => undefined),
-      30_000,
-    );
+    const streams = await eventually("the client resumes", () => client.list().catch(() => undefined));
     expect(streams).deep.equal(["only-ours", "orders"]);
   });
 });
