@@ -47,9 +47,10 @@ export function hasUnreadable(
   locations: readonly number[],
   messages: Messages,
 ): boolean {
-  return messages.some(
-    (message, at) => message === undefined && (locations[at] as number) >= log.retainedFrom(state.expired),
-  );
+  // A legacy master's files are deleted only after its messages have expired.
+  const isRetained = (location: number): boolean =>
+    location >= (log.isLegacy(location) ? state.expired : log.retainedFrom(state.expired));
+  return messages.some((message, at) => message === undefined && isRetained(locations[at] as number));
 }
 
 /** Reads the message with an id, from its latest copy if its own entry is gone. @returns undefined if both are. */

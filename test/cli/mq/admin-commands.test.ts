@@ -5,7 +5,7 @@ import { messageCommands } from "#cli/mq/messages";
 import { serverCommands } from "#cli/mq/servers";
 import { statisticsCommands } from "#cli/mq/statistics";
 import { topicCommands } from "#cli/mq/topics";
-import { requests } from "#core/broker/protocol/codes";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { remotingProtocol } from "#core/broker/protocol/remoting";
 import { InProcessBroker } from "../../core/broker/support/own-broker.ts";
 import { InProcessCluster } from "../../prod/servers/broker/support/in-process-cluster.ts";
@@ -32,7 +32,7 @@ describe("the commands of mqadmin", () => {
   });
 
   /** @returns the output, with single spaces. */
-  async function run(line: string): Promise<string> {
+  async function run(line: string, client = admin): Promise<string> {
     const [name = "", ...options] = line.split(" -");
     const { write } = process.stdout;
     let output = "";
@@ -41,7 +41,7 @@ describe("the commands of mqadmin", () => {
       return true;
     };
     try {
-      await commands[name].run(admin, new Map(options.map((one) => [one.slice(0, 1), one.slice(2)])));
+      await commands[name].run(client, new Map(options.map((one) => [one.slice(0, 1), one.slice(2)])));
     } finally {
       process.stdout.write = write;
     }
@@ -82,6 +82,24 @@ describe("the commands of mqadmin", () => {
     expect(await run(`queryMsgById -t other -i 0A${msgId.slice(2)}`).catch(String)).to.include(
       "has no message",
     );
+  });
+
+  it("fail a search by key if one broker group cannot be searched", async () => {
+    cluster.broker.send("searched", "wanted", { KEYS: "k" });
+    const searchWith = (code: number) => {
+      const twoGroups = {
+        eachLeader: async (_topic, request) => {
+          for (const address of [cluster.addresses.broker, "second"]) await request({ address });
+        },
+        client: {
+          send: (address, ...rest) =>
+            address === "second" ? { code, remark: "no result" } : admin.client.send(address, ...rest),
+        },
+      };
+      return run("queryMsgByKey -t searched -k k", twoGroups).catch(String);
+    };
+    expect(await searchWith(responseCodes.notFound)).to.match(/ 0 0\n$/);
+    expect(await searchWith(responseCodes.systemError)).to.include("second cannot be searched: no result");
   });
 
   it("force a change of the write queues, but not the removal of a queue with messages", async () => {

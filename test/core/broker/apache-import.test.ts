@@ -45,30 +45,36 @@ describe("a broker group that takes over from an old master", () => {
       const message = master.messages.get(place);
       master.messages.delete(place);
       const broker = new InProcessBroker(master.log, imported);
-      const search = (key: string) =>
-        decodeMessages(broker.ask(requests.queryMessage, { topic: "t", key }).body).map(textOf);
+      const search = (key: string, topic = "t") =>
+        decodeMessages(broker.ask(requests.queryMessage, { topic, key }).body).map(textOf);
       return { broker, search, repair: () => master.messages.set(place, message) };
     }
 
-    it("reads it again, so that a search finds its key", () => {
-      const { broker, search, repair } = setUp();
-      broker.clock.pass(10 * second);
-      repair();
+    it("serves the other messages, also after a restart, and warns", () => {
+      const { broker } = setUp();
+      broker.restart();
       broker.clock.pass(3 * second);
-      expect(search("one")).to.deep.equal(["one"]);
+      expect(broker.pull("t", 1).map(textOf)).to.deep.equal(["two"]);
+      expect(broker.warnings.join(" ")).to.match(/message at byte \d+ of the imported commit log/);
     });
 
-    it("serves the other messages while the error persists, and refuses searches until it ends", () => {
-      const { broker, search, repair } = setUp();
-      broker.clock.pass(100 * second);
-      expect(broker.pull("t", 1).map(textOf)).to.deep.equal(["two"]);
-      const { code, remark } = broker.ask(requests.queryMessage, { topic: "t", key: "one" });
-      expect(code).to.equal(1);
-      expect(remark).to.match(/index/);
-      repair();
-      broker.clock.pass(3 * second);
-      expect(["one", "two"].map(search)).to.deep.equal([["one"], ["two"]]);
-    });
+    for (const [when, isOld] of [
+      ["", false],
+      [", even if it is about to expire", true],
+    ])
+      it(`refuses the searches that it may match until it is readable${when}`, () => {
+        const { broker, search, repair } = setUp();
+        broker.clock.pass(100 * second);
+        broker.send("other", "three", { KEYS: "three" });
+        if (isOld) broker.old.retainedFrom = () => broker.old.end;
+        for (const key of ["one", "two", "none"])
+          expect(broker.ask(requests.queryMessage, { topic: "t", key }).remark).to.match(
+            /cannot be read now/,
+          );
+        expect(search("three", "other")).to.deep.equal(["three"]);
+        repair();
+        expect(["one", "two", "none"].map((key) => search(key))).to.deep.equal([["one"], ["two"], []]);
+      });
   });
 
   it("delivers delayed messages when they are due, and does not redeliver those already released", () => {

@@ -4,7 +4,7 @@ import { millisecond } from "../../base/units.ts";
 import { pause } from "../../io/pause.ts";
 import { needsToRead, subscribe } from "../access/needs.ts";
 import { type BrokerContext, noTopic } from "../context.ts";
-import { type Located, orElse } from "../index/message-index.ts";
+import type { Located } from "../index/message-index.ts";
 import { propertyNames, requests, responseCodes } from "../protocol/codes.ts";
 import { readable } from "../protocol/long-properties.ts";
 import { addressOf, decodeMessage, propertiesOf } from "../protocol/message.ts";
@@ -136,8 +136,7 @@ export class MessageQueries {
       ...queues.flatMap((queue) => (queue.first < queue.end ? queue.oldest.commitLogOffset : [])),
     );
     for (let before = state.position + 1; before > oldest; yield* pause(clock, 0)) {
-      const query = index.withKey({ topic, key, times, before, countMax });
-      const candidates = yield* found.size === 0 ? query : orElse(query, []);
+      const candidates = yield* index.withKey({ topic, key, times, before, countMax });
       const messages = yield* readFor(this.context, reply, candidates, responseBytesMax);
       if (hasUnreadable(this.context, candidates, messages)) return unreadableNow;
       for (const [at, message] of messages.entries()) {

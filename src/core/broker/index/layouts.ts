@@ -84,3 +84,6 @@ export function keyHashOf([topic]: TopicId, bytes: Uint8Array, from: number, to:
   }
   return (high >>> 11) * 2 ** 32 + (low >>> 0);
 }
+
+/** The key of a topic's messages that could not be read when they were indexed: the empty one, which no message has. */
+export const unknownKeyOf = (topic: TopicId): number => keyHashOf(topic, new Uint8Array(), 0, 0);

@@ -16,6 +16,7 @@ import {
   scheduleFields,
   scheduleTable,
   topicIdOf,
+  unknownKeyOf,
 } from "./layouts.ts";
 import { Merger } from "./merger.ts";
 import { ReadHints } from "./read-hints.ts";
@@ -38,6 +39,8 @@ export interface KeyQuery {
   readonly before: number;
   readonly countMax: number;
 }
+
+type KeyLimits = Omit<KeyQuery, "topic" | "key">;
 
 export interface ScheduleSpan extends Span {
   readonly retainedFrom: number;
@@ -259,8 +262,11 @@ export class MessageIndex {
   /** The commit log offsets of the newest messages that may have a key, descending. Empty if there are no more. */
   withKey(query: KeyQuery): Task<readonly number[]> {
     const bytes = new TextEncoder().encode(query.key);
-    const hash = keyHashOf(topicIdOf(query.topic), bytes, 0, bytes.length);
-    return this.query(() => this.findKey(hash, query));
+    const topic = topicIdOf(query.topic);
+    const hashes = [keyHashOf(topic, bytes, 0, bytes.length)];
+    // Only an imported message is indexed without having been read.
+    if (this.state.expired < this.state.firstCommitLogOffset) hashes.push(unknownKeyOf(topic));
+    return this.query(() => this.findKeys(hashes, query));
   }
 
   /** The entry that holds a message now: its latest copy if it was carried forward, or else its own. */
@@ -268,7 +274,7 @@ export class MessageIndex {
     const { position } = this.state;
     const query = { times: { from: 0, to: 0 }, before: position + 1, countMax: 1 };
     const [copy = id] = yield* this.query(() =>
-      this.findKey(copyKeyOf(id), query, Math.max(id, retainedFrom)),
+      this.findKeys([copyKeyOf(id)], query, Math.max(id, retainedFrom)),
     );
     return copy;
   }
@@ -281,15 +287,22 @@ export class MessageIndex {
     return locations;
   }
 
-  private *findKey(
-    hash: number,
-    { times, before, countMax }: Omit<KeyQuery, "topic" | "key">,
-    notBefore = 0,
-  ): Task<readonly number[]> {
-    const { index } = this.state;
+  /** The newest messages with any of the hashes, back to the last gap. */
+  private *findKeys(hashes: readonly number[], query: KeyLimits, notBefore = 0): Task<readonly number[]> {
     const expired = Math.max(this.state.expired, notBefore);
-    const gap = index.gaps({ from: expired, to: before - 1 }).at(-1);
+    const gap = this.state.index.gaps({ from: expired, to: query.before - 1 }).at(-1);
     const from = gap === undefined ? expired : gap.to + 1;
+    const found = new Set<number>();
+    for (const hash of hashes) for (const offset of yield* this.scanKey(hash, query, from)) found.add(offset);
+    if (found.size === 0 && gap !== undefined) throw incomplete();
+    return [...found].sort((a, b) => b - a).slice(0, query.countMax);
+  }
+
+  private *scanKey(
+    hash: number,
+    { times, before, countMax }: KeyLimits,
+    from: number,
+  ): Task<readonly number[]> {
     const side = (records: Float64Array, at: number): number => {
       const offset = -(records[at + keyFields.negatedOffset] as number);
       return (
@@ -307,9 +320,8 @@ export class MessageIndex {
       if (storedAt >= times.from && storedAt <= times.to && offset !== found.at(-1)) found.push(offset);
       return found.length < countMax;
     };
-    for (const run of index.runs.toReversed())
+    for (const run of this.state.index.runs.toReversed())
       if (run.from < before && run.to >= from && !(yield* scanRun(run, keyTable, range, visit))) break;
-    if (found.length === 0 && gap !== undefined) throw incomplete();
     return found;
   }
 

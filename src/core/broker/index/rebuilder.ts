@@ -9,7 +9,6 @@ import type { BrokerContext } from "../context.ts";
 import type { Messages } from "../raft-log.ts";
 import { BrokerState } from "../state/broker-state.ts";
 import { queueOfKey } from "../state/queues.ts";
-import { hasUnreadable } from "../steps.ts";
 import type { Span } from "./run.ts";
 import type { RunBuilder } from "./run-builder.ts";
 import { IndexScrubber } from "./scrubber.ts";
@@ -18,8 +17,11 @@ const checkInterval: Micros = second;
 const flushWait: Micros = 20 * millisecond;
 /** The part of a legacy commit log that is indexed in one step. */
 const legacyStepBytes = mebibyte / 4;
-/** A new round loads the imported state again, so a legacy read is first retried for this many seconds. */
-const readRetriesMax = 30;
+/**
+ * Every search of a topic reads the messages that were unreadable when they were indexed. A pause after a failed read
+ * keeps them few in a short outage. The pauses are limited, because consumers may be waiting for later messages.
+ */
+const readPausesMax = 30;
 
 /**
  * Fills the gaps in a broker's index, while the broker serves. Whether and where an entry enqueues a message
@@ -31,6 +33,7 @@ export class IndexRebuilder {
   private readonly task: PeriodicTask;
   private readonly scrubber = new IndexScrubber();
   private wasIncomplete = false;
+  private readPauses = 0;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -162,19 +165,18 @@ export class IndexRebuilder {
     builder.reached(last);
   }
 
-  /** A message that is indexed without its keys never gets them, so an unreadable one leaves the gap open. */
   private *readLegacy(offsets: readonly number[]): Task<Messages> {
-    const { context } = this;
-    for (let retries = 0; retries < readRetriesMax; retries++) {
-      const messages = yield* context.log.messages(offsets, mebibyte);
-      if (!hasUnreadable(context, offsets, messages)) return messages;
-      yield* pause(context.clock, second);
-      yield* this.keepPace();
-    }
-    throw new LogError(
-      "unavailable",
-      "an imported message is unreadable: copy its file from another broker of the group",
+    const { log, state, clock, warn } = this.context;
+    const messages = yield* log.messages(offsets, mebibyte);
+    const unreadable = offsets[messages.indexOf(undefined)];
+    if (unreadable === undefined || unreadable < state.expired || this.readPauses === readPausesMax)
+      return messages;
+    this.readPauses += 1;
+    warn(
+      `The message at byte ${unreadable} of the imported commit log is unreadable. If reads and searches keep failing, copy its file from another broker of the group, and restart this broker.`,
     );
+    yield* pause(clock, second);
+    return messages;
   }
 
   /** Lets other work run, and waits while the index is behind with its writes. */

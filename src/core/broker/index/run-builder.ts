@@ -8,6 +8,7 @@ import {
   queueTable,
   scheduleTable,
   type TopicId,
+  unknownKeyOf,
 } from "./layouts.ts";
 import { type MemoryRun, RecordBuffer } from "./memory-run.ts";
 
@@ -60,7 +61,7 @@ export class RunBuilder {
     this.sealed = sealed;
   }
 
-  /** @param message undefined if it cannot be read. It then has no keys. */
+  /** @param message undefined if it cannot be read. It may then have any key. */
   enqueued(
     { topic, queue, offset }: QueuePosition,
     entry: QueueEntry,
@@ -69,7 +70,8 @@ export class RunBuilder {
     const { commitLogOffset, storedAt, tag, order } = entry;
     if (commitLogOffset < this.buffer.from) return;
     this.buffer.add(queueTable, [topic[0], topic[1] + queue, commitLogOffset, offset, storedAt, tag, order]);
-    if (message !== undefined) this.addKeys(topic, entry, message);
+    if (message === undefined) this.buffer.add(keyTable, [unknownKeyOf(topic), -commitLogOffset, storedAt]);
+    else this.addKeys(topic, entry, message);
   }
 
   /** As `enqueued`, for a copy of a message that is in its queue already. @param location the copy's entry. */

@@ -33,6 +33,17 @@ describe("a broker that has lost its index", () => {
     broker.clock.pass(60 * second);
     expect(broker.warnings.filter((text) => text === "handed over")).to.have.length(1);
   });
+
+  it("refuses a search whose older matches may be missing", () => {
+    const broker = new InProcessBroker();
+    broker.send("t", "one", { KEYS: "k" });
+    broker.canReplay = false;
+    broker.restart();
+    broker.send("t", "two", { KEYS: "k" });
+    const search = (maxNum: string) => broker.ask(requests.queryMessage, { topic: "t", key: "k", maxNum });
+    expect(search("2").remark).to.match(/is being rebuilt/);
+    expect(search("1").code).to.equal(0);
+  });
 });
 
 describe("a group in format 1", () => {

@@ -122,7 +122,11 @@ export class LogTap {
 
   /** Whether a message could not be found or read. */
   hasFailedSince(failures: number, commitLogOffset: number): boolean {
-    return (this.failedAt.get(commitLogOffset) ?? 0) > failures || this.hasIndexFailedSince(failures);
+    return this.hasReadFailedSince(failures, commitLogOffset) || this.hasIndexFailedSince(failures);
+  }
+
+  hasReadFailedSince(failures: number, commitLogOffset: number): boolean {
+    return (this.failedAt.get(commitLogOffset) ?? 0) > failures;
   }
 
   /** Announces `count` entries. The log takes a limited number in one append, so they may need several. */

@@ -314,7 +314,7 @@ export function expectSearch(
         .filter(({ commitLogOffset }) => !isChoiceFree || returned.has(commitLogOffset))
         .filter(
           ({ commitLogOffset }) =>
-            returned.has(commitLogOffset) || !log.hasFailedSince(failures, commitLogOffset),
+            returned.has(commitLogOffset) || !log.hasReadFailedSince(failures, commitLogOffset),
         )
         .slice(0, bounded(maxNum, 32, 64));
       const messages = readable
