@@ -223,7 +223,7 @@ async function found(admin: Admin, options: Options, key: string): Promise<reado
   await admin.eachLeader(topic, async ({ address }) => {
     const { code, remark, body } = await admin.client.send(address, requests.queryMessage, fields);
     if (code === responseCodes.success) messages.push(...decodeMessages(body));
-    else if (code === responseCodes.notFound) why = remark;
+    else if (code === responseCodes.notFound || code === responseCodes.noTopic) why = remark;
     else throw new LogError("unavailable", `${address} cannot be searched: ${remark ?? `code ${code}`}`);
   });
   if (messages.length === 0) throw new LogError("unavailable", why ?? "there is no such message");

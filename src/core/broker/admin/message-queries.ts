@@ -136,7 +136,7 @@ export class MessageQueries {
       ...queues.flatMap((queue) => (queue.first < queue.end ? queue.oldest.commitLogOffset : [])),
     );
     for (let before = state.position + 1; before > oldest; yield* pause(clock, 0)) {
-      const candidates = yield* index.withKey({ topic, key, times, before, countMax });
+      const candidates = yield* index.withKey({ topic, key, times, before, countMax }, oldest);
       const messages = yield* readFor(this.context, reply, candidates, responseBytesMax);
       if (hasUnreadable(this.context, candidates, messages)) return unreadableNow;
       for (const [at, message] of messages.entries()) {

@@ -20,7 +20,7 @@ import {
 } from "./layouts.ts";
 import { Merger } from "./merger.ts";
 import { ReadHints } from "./read-hints.ts";
-import { type Cursor, type KeyRange, type RecordTest, type Span, scanRun } from "./run.ts";
+import { type Cursor, type KeyRange, type RecordTest, type Run, type Span, scanRun } from "./run.ts";
 import type { QueueEntry, Scheduled } from "./run-builder.ts";
 import { RunRetired } from "./run-file.ts";
 
@@ -259,14 +259,17 @@ export class MessageIndex {
     return found;
   }
 
-  /** The commit log offsets of the newest messages that may have a key, descending. Empty if there are no more. */
-  withKey(query: KeyQuery): Task<readonly number[]> {
+  /**
+   * The commit log offsets of the newest messages that may have a key, descending. Empty if there are no more.
+   * @param notBefore earlier messages, and gaps among them, are ignored.
+   */
+  withKey(query: KeyQuery, notBefore = 0): Task<readonly number[]> {
     const bytes = new TextEncoder().encode(query.key);
     const topic = topicIdOf(query.topic);
     const hashes = [keyHashOf(topic, bytes, 0, bytes.length)];
     // Only an imported message is indexed without having been read.
     if (this.state.expired < this.state.firstCommitLogOffset) hashes.push(unknownKeyOf(topic));
-    return this.query(() => this.findKeys(hashes, query));
+    return this.query(() => this.findKeys(hashes, query, notBefore));
   }
 
   /** The entry that holds a message now: its latest copy if it was carried forward, or else its own. */
@@ -288,17 +291,21 @@ export class MessageIndex {
   }
 
   /** The newest messages with any of the hashes, back to the last gap. */
-  private *findKeys(hashes: readonly number[], query: KeyLimits, notBefore = 0): Task<readonly number[]> {
+  private *findKeys(hashes: readonly number[], query: KeyLimits, notBefore: number): Task<readonly number[]> {
     const expired = Math.max(this.state.expired, notBefore);
     const gap = this.state.index.gaps({ from: expired, to: query.before - 1 }).at(-1);
     const from = gap === undefined ? expired : gap.to + 1;
+    // The runs as of the check for gaps: one that is lost during a scan then fails the query.
+    const runs = this.state.index.runs.toReversed();
     const found = new Set<number>();
-    for (const hash of hashes) for (const offset of yield* this.scanKey(hash, query, from)) found.add(offset);
+    for (const hash of hashes)
+      for (const offset of yield* this.scanKey(runs, hash, query, from)) found.add(offset);
     if (found.size === 0 && gap !== undefined) throw incomplete();
     return [...found].sort((a, b) => b - a).slice(0, query.countMax);
   }
 
   private *scanKey(
+    runs: readonly Run[],
     hash: number,
     { times, before, countMax }: KeyLimits,
     from: number,
@@ -320,7 +327,7 @@ export class MessageIndex {
       if (storedAt >= times.from && storedAt <= times.to && offset !== found.at(-1)) found.push(offset);
       return found.length < countMax;
     };
-    for (const run of this.state.index.runs.toReversed())
+    for (const run of runs)
       if (run.from < before && run.to >= from && !(yield* scanRun(run, keyTable, range, visit))) break;
     return found;
   }

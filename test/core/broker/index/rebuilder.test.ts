@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { requests } from "#core/broker/protocol/codes";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { InProcessBroker, textOf } from "../support/own-broker.ts";
 
 describe("a broker that has lost its index", () => {
@@ -43,6 +43,16 @@ describe("a broker that has lost its index", () => {
     const search = (maxNum: string) => broker.ask(requests.queryMessage, { topic: "t", key: "k", maxNum });
     expect(search("2").remark).to.match(/is being rebuilt/);
     expect(search("1").code).to.equal(0);
+  });
+
+  it("searches a topic whose messages all follow the gap", () => {
+    const broker = new InProcessBroker();
+    broker.send("t", "old");
+    broker.canReplay = false;
+    broker.restart();
+    for (const text of ["one", "two"]) broker.send("new", text, { KEYS: text });
+    const search = (key: string) => broker.ask(requests.queryMessage, { topic: "new", key }).code;
+    expect(["two", "none"].map(search)).to.deep.equal([responseCodes.success, responseCodes.notFound]);
   });
 });
 
