@@ -6,5 +6,4 @@ module.exports = {
   ignore: ["test/backends/**", "test/e2e/**", "test/interop/**", "test/simulate/**"],
   fgrep: "@slow",
   invert: true,
-  timeout: 60_000,
 };

@@ -68,7 +68,7 @@ async function startBrokers(count: number, settings: readonly string[] = []) {
    */
   const passUntil = async <T>(what: string, check: () => Promise<T>): Promise<T> => {
     for (let step = 0; step < 12; step++) {
-      const result = await retry(what, check).then(
+      const result = await retry(what, check, 5_000).then(
         (value) => ({ value }),
         () => undefined,
       );

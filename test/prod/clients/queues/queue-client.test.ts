@@ -115,8 +115,7 @@ const accounts = `accounts:
   - { accessKey: shop, secretKey: secret-of-shop, topicPerms: [open=PUB|SUB], groupPerms: [open=SUB] }
 `;
 
-describe("a queue client on two broker groups with TLS and access control @slow", function () {
-  this.timeout(120_000);
+describe("a queue client on two broker groups with TLS and access control @slow", () => {
   const brokers: BrokerServer[] = [];
   let files: Processes;
   let authority: Authority;

@@ -16,8 +16,7 @@ import { contextOf } from "#prod/platform/tls/tls-context";
 import { Authority, save } from "../../support/authority.ts";
 import { SecureCluster } from "../../support/secure-cluster.ts";
 
-describe("reloading certificates and accounts @slow", function () {
-  this.timeout(120_000);
+describe("reloading certificates and accounts @slow", () => {
   let cluster: SecureCluster;
   const cleanups: (() => unknown)[] = [];
   beforeEach(() => {

@@ -6,8 +6,7 @@ import { NameServerProcess } from "#prod/servers/broker/name-server";
 import { loadNameServerSettings } from "#prod/servers/broker/port-config";
 import { freePorts } from "../../../support/free-ports.ts";
 
-describe("a server whose own name does not resolve yet", function () {
-  this.timeout(60_000);
+describe("a server whose own name does not resolve yet", () => {
   const { lookup } = dns;
   let server: NameServerProcess;
   let answersLeft = 0;

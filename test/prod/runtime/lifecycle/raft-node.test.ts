@@ -26,9 +26,7 @@ function fillDisk(): () => void {
   return () => replace(writev);
 }
 
-describe("the readiness of a Raft node", function () {
-  this.timeout(60_000);
-
+describe("the readiness of a Raft node", () => {
   it("reports a full disk until space is freed @slow", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-raft-node-"));
     const [port, httpPort] = await freePorts(2);

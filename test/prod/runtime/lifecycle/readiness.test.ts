@@ -21,8 +21,7 @@ import { Authority } from "../../support/authority.ts";
 
 const silent = pino({ level: "silent" });
 
-describe("a server whose dependency misbehaves", function () {
-  this.timeout(60_000);
+describe("a server whose dependency misbehaves", () => {
   const work = fs.mkdtempSync(durablePath("readiness"));
   const running: { stop(): Promise<void> }[] = [];
   afterEach(async () => {

@@ -16,8 +16,7 @@ const flushIntervalMs = 300;
 /** Many checkpoint retries, and several measurements of the disk, which are a second apart. */
 const settleMs = 8_000;
 
-describe("a bookie whose disk is full @slow", function () {
-  this.timeout(120_000);
+describe("a bookie whose disk is full @slow", () => {
   let processes: Processes;
   let disk: SmallDisk;
   let cluster: StreamCluster;

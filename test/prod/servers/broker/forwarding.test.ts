@@ -19,8 +19,7 @@ const accounts = `accounts:
   - { accessKey: former, secretKey: secret-of-former, admin: true }
 `;
 
-describe("forwarding between brokers with TLS and access control @slow", function () {
-  this.timeout(120_000);
+describe("forwarding between brokers with TLS and access control @slow", () => {
   const members: { server: BrokerServer; address: string }[] = [];
   let files: Processes;
   let authority: Authority;

@@ -20,8 +20,7 @@ import { freePorts } from "../../../support/free-ports.ts";
 const logger = pino({ level: "silent" });
 const uriOf = (servers: string) => `distributedlog://${servers}/ns`;
 
-describe("a stream client, when another cluster's server gets an address @slow", function () {
-  this.timeout(90_000);
+describe("a stream client, when another cluster's server gets an address @slow", () => {
   const ends: (() => unknown)[] = [];
   let ours: Awaited<ReturnType<typeof startCluster>>;
   let theirs: typeof ours;
