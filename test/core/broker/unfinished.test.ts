@@ -216,6 +216,33 @@ describe("unfinished messages", () => {
     expect([broker.state.expired, retained()]).to.deep.equal([master.end, ["b"]]);
   });
 
+  it("outlive those files if the group's own entries expire first", () => {
+    const master = new OldMaster();
+    for (const text of ["a", "b"]) master.store("t", text);
+    broker = new InProcessBroker(master.log, master.leave({ topics: topicsOf("t") }));
+    sendAll("c");
+    commit("g", "t", 1);
+    expect(age()).to.equal(true);
+    master.kept = master.end;
+    broker.clock.pass(5 * second);
+    master.messages.clear();
+    expect(broker.state.expired).to.be.above(master.end);
+    expect(retained()).to.deep.equal(["b", "c"]);
+  });
+
+  it("expire with those files if a limit has deleted later ones, even on a broker that has lost its index", () => {
+    const master = new OldMaster();
+    master.store("t", "imported");
+    broker = new InProcessBroker(master.log, master.leave({ topics: topicsOf("t") }));
+    sendAll("deleted");
+    expect(broker.expireAll("size")).to.equal(true);
+    broker.restart();
+    sendAll("recent");
+    master.kept = master.end;
+    broker.clock.pass(5 * second);
+    expect(retained()).to.deep.equal(["recent"]);
+  });
+
   for (const cause of ["size", "age"] as const)
     it(`are reported before a limit by ${cause} deletes them, and counted afterwards`, () => {
       broker.operation = { ...defaultOperationSettings, expiresUnfinished: cause === "age" };
