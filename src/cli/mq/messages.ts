@@ -304,7 +304,12 @@ export const messageCommands: AdminCommands = {
       option("k", "msgKey", "key", "the key; required"),
       option("b", "beginTimestamp", "ms", "stored at or after this time"),
       option("e", "endTimestamp", "ms", "stored at or before this time"),
-      option("m", "maxNum", "number", "the maximum number; 64 by default"),
+      option(
+        "m",
+        "maxNum",
+        "number",
+        "the maximum number for each broker group, newest first; at most 64, the default, and at most 8 MiB",
+      ),
     ],
     run: queryByKey,
   },
