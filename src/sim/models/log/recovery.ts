@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../core/base/brand.ts";
+import type { GroupId, NodeId } from "../../../core/base/brand.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { FaultBudget } from "../../engine/fault-budget.ts";
 import type { Phase } from "../../engine/running-service.ts";
@@ -128,6 +128,16 @@ export class Recovery {
   private *awaitConvergence(): Phase {
     const { run } = this;
     const { checkers, workload, settled } = this.parts;
+    const committed = new Map(
+      settled.groups.map((group) => [
+        group,
+        Math.max(...settled.members(group).map((one) => one.commitIndex)),
+      ]),
+    );
+    // A service may never rest, such as a broker that takes longer than the retention time to copy its backlog.
+    const keepsUpWithService = (group: GroupId): boolean =>
+      run.now - checkers.applied.of(group).lastDataAt < second &&
+      settled.members(group).every(({ appliedIndex }) => appliedIndex > (committed.get(group) as number));
     for (let deadline = run.now + quietWithin; !settled.isSettled(); yield deadline) {
       if (run.now < deadline) continue;
       if (settled.anyMemberUnavailable()) break;
@@ -135,6 +145,7 @@ export class Recovery {
       const lastAppends = workload.histories.map(({ group }) => checkers.applied.of(group).lastDataAt);
       deadline = Math.max(0, ...lastAppends) + quietWithin;
       if (run.now < deadline) continue;
+      if (settled.groups.every(keepsUpWithService)) break;
       this.stalled("the members did not converge while no entries were appended");
       return yield deadline;
     }

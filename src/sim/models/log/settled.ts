@@ -5,9 +5,10 @@ import type { Cluster } from "./cluster.ts";
 
 /** Determines whether all groups have converged after the faults. */
 export class Settled {
+  /** Those of the log's clients, and those of services. */
+  readonly groups: readonly GroupId[];
   private readonly model: ClusterModel;
   private readonly cluster: Cluster;
-  private readonly groups: readonly GroupId[];
 
   constructor(model: ClusterModel, cluster: Cluster) {
     this.model = model;
