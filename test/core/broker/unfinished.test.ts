@@ -230,18 +230,22 @@ describe("unfinished messages", () => {
     expect(retained()).to.deep.equal(["b", "c"]);
   });
 
-  it("expire with those files if a limit has deleted later ones, even on a broker that has lost its index", () => {
-    const master = new OldMaster();
-    master.store("t", "imported");
-    broker = new InProcessBroker(master.log, master.leave({ topics: topicsOf("t") }));
-    sendAll("deleted");
-    expect(broker.expireAll("size")).to.equal(true);
-    broker.restart();
-    sendAll("recent");
-    master.kept = master.end;
-    broker.clock.pass(5 * second);
-    expect(retained()).to.deep.equal(["recent"]);
-  });
+  for (const losesIndex of [false, true])
+    it(`expire with those files only in queues that have lost later ones, ${losesIndex ? "without" : "with"} their index`, () => {
+      const master = new OldMaster();
+      for (const topic of ["t", "intact"]) master.store(topic, "imported");
+      broker = new InProcessBroker(master.log, master.leave());
+      sendAll("deleted", "deleted");
+      expect(broker.expireAll("size")).to.equal(true);
+      // The limit is no longer exceeded.
+      broker.neededFrom(0, "age");
+      if (losesIndex) broker.restart();
+      for (const topic of ["t", "intact"]) broker.send(topic, "recent");
+      master.kept = master.end;
+      broker.clock.pass(5 * second);
+      master.messages.clear();
+      expect([retained("t"), retained("intact")]).to.deep.equal([["recent"], ["imported", "recent"]]);
+    });
 
   for (const cause of ["size", "age"] as const)
     it(`are reported before a limit by ${cause} deletes them, and counted afterwards`, () => {

@@ -6,7 +6,7 @@ import type { Offsets } from "../state/copied-ranges.ts";
 import type { Subscription } from "../state/deliveries.ts";
 import { hasMessageBefore, type Queue } from "../state/queues.ts";
 import { countUndelivered } from "../state/unfinished.ts";
-import { findExpiring, neededFrom, partsFrom, queuesPerStep, waitersFor } from "./expiring.ts";
+import { entryAt, findExpiring, neededFrom, partsFrom, queuesPerStep, waitersFor } from "./expiring.ts";
 
 /** The unfinished messages of a group in a topic. The group is `noGroup` for a topic that has none. */
 export interface Backlog extends Subscription {
@@ -120,15 +120,15 @@ export class Backlogs {
 
   /** Samples a backlog again only once it has doubled or halved. */
   private *meanBytesOf(topic: string, parts: readonly Part[]): Task<number> {
-    const { index, log } = this.context;
+    const { state, log } = this.context;
     const [count, known] = [countOf(parts), this.sizes.get(topic)];
     if (known !== undefined && count < 2 * known.count && known.count < 2 * count) return known.meanBytes;
     const samples = Math.min(count, samplesMax);
     const sizes: number[] = [];
     for (let sample = 0; sample < samples; sample++) {
       const { queue, from } = startingAt(parts, Math.floor(((sample + 0.5) * count) / samples));
-      const [entry] = yield* index.entries(queue, from, 1);
-      const [message] = yield* log.messages([entry?.location ?? -1], 1);
+      const entry = yield* entryAt(this.context, queue, from, state.position + 1);
+      const [message] = entry === undefined ? [] : yield* log.messages([entry.location], 1);
       if (message !== undefined) sizes.push(message.length);
     }
     const bytes = sizes.reduce((sum, size) => sum + size, 0);

@@ -1,6 +1,6 @@
 import type { Task } from "../../base/task.ts";
 import type { BrokerContext } from "../context.ts";
-import type { Located } from "../index/message-index.ts";
+import { isIncomplete, type Located } from "../index/message-index.ts";
 import { expiringParts, type Offsets } from "../state/copied-ranges.ts";
 import { isBookkeepingTopic } from "../state/origins.ts";
 import type { Queue } from "../state/queues.ts";
@@ -17,9 +17,49 @@ export interface Expiring {
   readonly parts: readonly Offsets[];
 }
 
-export function* findExpiring({ index }: BrokerContext, queue: Queue, before: number): Task<Expiring> {
-  const young = yield* index.firstWith(queue, "commitLogOffset", before);
+/** An earlier version may have deleted the entry of a waiting message. */
+export const isRetained = ({ state, log }: BrokerContext, location: number): boolean =>
+  location >= state.expired && (log.isLegacy(location) || location >= log.firstRetained);
+
+/**
+ * @param before the message was stored before this commit log offset.
+ * @returns undefined for a message that has left the log, but not yet its queue. Its records cannot be rebuilt.
+ */
+export function* entryAt(
+  context: BrokerContext,
+  queue: Queue,
+  offset: number,
+  before: number,
+): Task<Located | undefined> {
+  const { state, index } = context;
+  const hasGap = (): boolean =>
+    state.index
+      .gaps({ from: state.expired, to: before - 1 })
+      .some(({ from, to }) => isRetained(context, from) || isRetained(context, to));
+  const hadGap = hasGap();
+  try {
+    return (yield* index.entries(queue, offset, 1))[0];
+  } catch (error) {
+    if (!isIncomplete(error) || hadGap || hasGap()) throw error;
+    return undefined;
+  }
+}
+
+export function* findExpiring(context: BrokerContext, queue: Queue, before: number): Task<Expiring> {
+  const { state, index, log } = context;
+  // A limit may have deleted the entries after a legacy master's files, and the index may lack them for good.
+  const skipsGap =
+    before === state.firstCommitLogOffset &&
+    state.index.gaps({ from: before, to: log.firstRetained - 1 }).length > 0;
+  const from = skipsGap ? log.firstRetained : before;
+  const young = yield* index.firstWith(queue, "commitLogOffset", from);
   const old = { from: queue.first, to: young?.offset ?? queue.end };
+  const last = skipsGap ? expiringParts(queue.copies, old, from).at(-1) : undefined;
+  if (last !== undefined) {
+    const entry = yield* entryAt(context, queue, last.to - 1, state.position + 1);
+    // The queue will start after that deleted message, so no earlier one can be kept.
+    if (entry === undefined || !log.isLegacy(entry.location)) return { young, parts: [] };
+  }
   return { young, parts: expiringParts(queue.copies, old, before) };
 }
 

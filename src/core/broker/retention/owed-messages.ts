@@ -2,13 +2,13 @@ import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
 import type { BrokerContext } from "../context.ts";
-import { isIncomplete, type Located } from "../index/message-index.ts";
 import type { Scheduled } from "../index/run-builder.ts";
 import { rangeFrom } from "../state/copied-ranges.ts";
 import type { ScheduleKey } from "../state/delayed-messages.ts";
 import type { Receipt } from "../state/deliveries.ts";
 import type { Carried } from "../state/entries.ts";
-import { hasMessageBefore, type Queue, retains } from "../state/queues.ts";
+import { hasMessageBefore, retains } from "../state/queues.ts";
+import { entryAt, isRetained } from "./expiring.ts";
 import { QueuedMessages } from "./queued-messages.ts";
 
 /** A message that waits, and the commit log offset of the entry that holds it. */
@@ -56,13 +56,7 @@ export class OwedMessages {
     this.deferred = [];
     const page =
       deferred.length > 0 ? deferred : yield* scheduleStart ? this.delayed(scheduleStart) : this.undelayed();
-    return page?.filter(({ location }) => this.isRetained(location));
-  }
-
-  /** An earlier version may have deleted the entry of a waiting message. */
-  private isRetained(location: number): boolean {
-    const { state, log } = this.context;
-    return location >= state.expired && (log.isLegacy(location) || location >= log.firstRetained);
+    return page?.filter(({ location }) => isRetained(this.context, location));
   }
 
   /** Returns the end of a page to the search. Delayed and queued messages are looked up again. */
@@ -122,22 +116,6 @@ export class OwedMessages {
     return page;
   }
 
-  /** @returns undefined for a message that has left the log, but not yet its queue. Its records cannot be rebuilt. */
-  private *entryAt(queue: Queue, offset: number): Task<Located | undefined> {
-    const { state, index } = this.context;
-    const hasGap = (): boolean =>
-      state.index
-        .gaps({ from: state.expired, to: this.before - 1 })
-        .some(({ from, to }) => this.isRetained(from) || this.isRetained(to));
-    const hadGap = hasGap();
-    try {
-      return (yield* index.entries(queue, offset, 1))[0];
-    } catch (error) {
-      if (!isIncomplete(error) || hadGap || hasGap()) throw error;
-      return undefined;
-    }
-  }
-
   /**
    * Under a limit, a message that is visible again gets one more retention period, like a released one. One that
    * has only waited for its key expires with its queue.
@@ -155,7 +133,7 @@ export class OwedMessages {
     const staysQueued = range !== undefined && range.first <= offset && range.at >= this.before;
     if (hasLapsed && !staysQueued && copy?.lapsedAt === until) return [];
     const mayBeOld = copy === undefined && retains(queue, offset) && hasMessageBefore(queue, this.before);
-    const entry = mayBeOld ? yield* this.entryAt(queue, offset) : undefined;
+    const entry = mayBeOld ? yield* entryAt(this.context, queue, offset, this.before) : undefined;
     const id = entry?.commitLogOffset ?? copy?.id;
     this.isQueueDone = id === undefined ? retains(queue, offset) && !mayBeOld : id >= this.before;
     if (id === undefined || id >= this.before) return [];

@@ -74,11 +74,7 @@ export class RetentionPlan {
 
   /** Whether a limit deletes the entries before a commit log offset, even if their messages are unfinished. */
   isForced(before: number): boolean {
-    const { operation, log, state } = this.context;
-    // Once later entries are gone, a legacy master's unfinished messages have been copied, or a limit has given them
-    // up. A survey could not finish either, because the index may lack those entries for good.
-    const isPassed = before <= state.firstCommitLogOffset && log.firstRetained > state.firstCommitLogOffset;
-    return operation.expiresUnfinished || before <= this.limit.now || isPassed;
+    return this.context.operation.expiresUnfinished || before <= this.limit.now;
   }
 
   /** Whether to copy what the queues need from the entries before a commit log offset. */

@@ -128,16 +128,13 @@ export class Recovery {
   private *awaitConvergence(): Phase {
     const { run } = this;
     const { checkers, workload, settled } = this.parts;
-    const committed = new Map(
-      settled.groups.map((group) => [
-        group,
-        Math.max(...settled.members(group).map((one) => one.commitIndex)),
-      ]),
+    const applied = new Map(
+      settled.groups.map((group) => [group, checkers.applied.of(group).chainCrcs.length - 1]),
     );
     // A service may never rest, such as a broker that takes longer than the retention time to copy its backlog.
     const keepsUpWithService = (group: GroupId): boolean =>
       run.now - checkers.applied.of(group).lastDataAt < second &&
-      settled.members(group).every(({ appliedIndex }) => appliedIndex > (committed.get(group) as number));
+      settled.members(group).every(({ appliedIndex }) => appliedIndex > (applied.get(group) as number));
     for (let deadline = run.now + quietWithin; !settled.isSettled(); yield deadline) {
       if (run.now < deadline) continue;
       if (settled.anyMemberUnavailable()) break;
