@@ -247,6 +247,22 @@ describe("unfinished messages", () => {
       expect([retained("t"), retained("intact")]).to.deep.equal([["recent"], ["imported", "recent"]]);
     });
 
+  it("stay in those files if they are too many to copy, although the index lacks later ones", () => {
+    const master = new OldMaster();
+    for (let n = 0; n < 20; n++) master.store("t", "x".repeat(mebibyte));
+    broker = new InProcessBroker(master.log, master.leave());
+    sendAll("deleted");
+    expect(broker.expireAll("size")).to.equal(true);
+    broker.restart();
+    sendAll("recent");
+    master.kept = master.end;
+    broker.clock.pass(15 * second);
+    expect([broker.state.expired, broker.state.queue("t", 0).first]).to.deep.equal([0, 0]);
+    commit("g", "t", 20);
+    broker.clock.pass(15 * second);
+    expect(retained()).to.deep.equal(["recent"]);
+  });
+
   for (const cause of ["size", "age"] as const)
     it(`are reported before a limit by ${cause} deletes them, and counted afterwards`, () => {
       broker.operation = { ...defaultOperationSettings, expiresUnfinished: cause === "age" };

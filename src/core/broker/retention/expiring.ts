@@ -11,10 +11,12 @@ export const queuesPerStep = 128;
 
 /** What the deletion of the entries before a commit log offset means for a queue. */
 export interface Expiring {
-  /** The first message that was stored at or after that offset. */
+  /** The first message that was stored at or after that offset. It may skip deleted ones. */
   readonly young: Located | undefined;
   /** The messages that could no longer be read. */
   readonly parts: readonly Offsets[];
+  /** Whether a message follows them whose entry is deleted, and which the index may lack. */
+  readonly precedesDeleted?: true;
 }
 
 /** An earlier version may have deleted the entry of a waiting message. */
@@ -54,13 +56,31 @@ export function* findExpiring(context: BrokerContext, queue: Queue, before: numb
   const from = skipsGap ? log.firstRetained : before;
   const young = yield* index.firstWith(queue, "commitLogOffset", from);
   const old = { from: queue.first, to: young?.offset ?? queue.end };
-  const last = skipsGap ? expiringParts(queue.copies, old, from).at(-1) : undefined;
-  if (last !== undefined) {
-    const entry = yield* entryAt(context, queue, last.to - 1, state.position + 1);
-    // The queue will start after that deleted message, so no earlier one can be kept.
-    if (entry === undefined || !log.isLegacy(entry.location)) return { young, parts: [] };
+  const parts = expiringParts(queue.copies, old, before);
+  return skipsGap ? { young, ...(yield* withoutDeleted(context, queue, parts)) } : { young, parts };
+}
+
+/** @param parts messages that were never copied: first those of a legacy master, then those of deleted entries. */
+function* withoutDeleted(
+  context: BrokerContext,
+  queue: Queue,
+  parts: readonly Offsets[],
+): Task<Omit<Expiring, "young">> {
+  for (const [at, { from, to }] of parts.entries()) {
+    let low = from;
+    for (let high = to; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const entry = yield* entryAt(context, queue, middle, context.state.position + 1);
+      if (entry !== undefined && context.log.isLegacy(entry.location)) low = middle + 1;
+      else high = middle;
+    }
+    if (low < to)
+      return {
+        parts: [...parts.slice(0, at), ...(low > from ? [{ from, to: low }] : [])],
+        precedesDeleted: true,
+      };
   }
-  return { young, parts: expiringParts(queue.copies, old, before) };
+  return { parts };
 }
 
 /** Whether a topic's messages may expire although it has no consumer group, as traces and replies do. */

@@ -59,9 +59,10 @@ export function* trimQueues(context: BrokerContext, trim: Omit<Trim, "queues" | 
 
 /** @returns undefined if the queue's start stays. */
 function* startOf(context: BrokerContext, queue: Queue, before: number): Task<QueueStart | undefined> {
-  const { parts, young } = yield* findExpiring(context, queue, before);
+  const { parts, young, precedesDeleted } = yield* findExpiring(context, queue, before);
   const first = parts.at(-1)?.to;
-  if (first === undefined) return undefined;
+  // A queue cannot start at a message that the index lacks. The expiry that follows moves its start further.
+  if (first === undefined || precedesDeleted) return undefined;
   const [next] =
     first === (young?.offset ?? queue.end) ? [young] : yield* context.index.entries(queue, first, 1);
   return {
