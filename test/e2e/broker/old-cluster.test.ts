@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { hangMsMax } from "#harness/processes";
 import { writeOldMaster } from "../../support/old-master-files.ts";
+import { eventually } from "../support/cluster.ts";
 import { guideShell } from "../support/guide-shell.ts";
 
 /** The row of `clusterList` with broker ID 0. It captures the digit of the port that identifies the node. */
@@ -9,10 +9,11 @@ const leaderRow = /^RaftCluster +RaftNode00 +0 +127\.0\.0\.1:309(\d)1/m;
 /** The deployment guide's "Upgrade old cluster", with the files of a RocketMQ master. */
 describe("e2e: the upgrade of an old RocketMQ master", () => {
   const { shell, type } = guideShell();
-  const until = async (command: string, wanted: RegExp): Promise<void> => {
-    for (const late = Date.now() + hangMsMax; !wanted.test((await shell.type(command)).output);)
-      if (Date.now() > late) throw new Error(`${command} never shows ${wanted}`);
-  };
+  const until = (command: string, wanted: RegExp) =>
+    eventually(
+      `${command} shows ${wanted}`,
+      async () => wanted.test((await shell.type(command)).output) || undefined,
+    );
   const store = (node: number): string => `/tmp/rmqstore/node0${node}`;
 
   before(async () => {

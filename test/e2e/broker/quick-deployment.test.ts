@@ -2,9 +2,9 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
-import { hangMsMax } from "#harness/processes";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
+import { eventually } from "../support/cluster.ts";
 import { guideShell } from "../support/guide-shell.ts";
 
 const kills = 4;
@@ -19,10 +19,8 @@ describe("e2e: the quick deployment of a broker group", () => {
     );
     return new Map([...rows].map(([, id, address = ""]) => [Number(id), address]));
   };
-  const until = async (holds: () => Promise<boolean>): Promise<void> => {
-    for (const late = Date.now() + hangMsMax; !(await holds());)
-      if (Date.now() > late) throw new Error("it did not happen");
-  };
+  const until = (holds: () => Promise<boolean>) =>
+    eventually("the condition", async () => (await holds()) || undefined);
 
   before(async () => {
     await type("cd distributedlog-service");
